@@ -10,7 +10,8 @@ import (
 )
 
 // Exit statuses of agents, OCF resource agent API 1.0, "Exit status codes".
-// rgmanager takes all but OK as a failure.
+// rgmanager takes all but OK as a failure. haobox adds the status Unknown (unknown.go), for an action that could not
+// find out anything about its resource.
 const (
 	OK            = 0
 	Generic       = 1
@@ -49,8 +50,8 @@ type Agent struct {
 	PrepareStart Action
 	// More has additional actions, such as "migrate", "verify-all" and callbacks.
 	More []NamedAction
-	// StoppedCode is the status of rgmanager's "status" for a resource that is
-	// not running; 0 means NotRunning. rgmanager's agents differ.
+	// StoppedCode replaces NotRunning as the result of a status check, unless it is 0 or the caller speaks the OCF
+	// dialect. The original agents of rgmanager differ in that status.
 	StoppedCode int
 	// InProcess reports whether an action ends soon even if a disk or server hangs. A daemon may then call it directly
 	// instead of running the program. nil means never.
@@ -222,14 +223,15 @@ func (a *Agent) restart(ctx context.Context, c *Call) error {
 	return a.start(ctx, c)
 }
 
-// Do runs an action, logs its failure, and returns the exit status in the dialect of the call. An unknown action
-// returns Unimplemented.
+// Do runs an action, logs its failure, and returns the exit status that the caller expects: c.Dialect tells rgmanager
+// from an OCF manager such as Pacemaker. An unknown action returns Unimplemented.
 func (a *Agent) Do(ctx context.Context, c *Call) int {
 	do := a.action(c.Action)
 	if do == nil {
 		c.Errorf("unknown action %q", c.Action)
 		return Unimplemented
 	}
+	// A stop is tried even if a required parameter is missing.
 	if err := c.checkRequired(); err != nil && c.Action != "stop" {
 		c.Errorf("%v", err)
 		return Code(err)

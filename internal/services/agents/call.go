@@ -23,11 +23,11 @@ import (
 type Dialect uint8
 
 const (
-	// RGManager runs NAME.sh.
+	// RGManager is an rgmanager that runs the agent as the program NAME.sh.
 	RGManager Dialect = iota
-	// OCF is Pacemaker.
+	// OCF is Pacemaker, which runs it as an OCF agent.
 	OCF
-	// InProcess is our rgmanager without a program in between.
+	// InProcess is our rgmanager, when it calls the agent in its own process.
 	InProcess
 )
 
@@ -41,7 +41,7 @@ func (d Dialect) Choose(rgmanager, ocf int) int {
 
 // Call is one action on one resource. It belongs to one goroutine.
 type Call struct {
-	// Env is the machine. Env.Getenv is not for parameters.
+	// Env is the machine. Parameters come from Params, and not from Env.Getenv.
 	Env     platform.Env
 	Dialect Dialect
 	// Type is the resource type.
@@ -58,9 +58,9 @@ type Call struct {
 	Timeout time.Duration
 	// Enforced is set instead of Timeout if our rgmanager ends the action after that time.
 	Enforced time.Duration
-	// Tolerance is config.Config.PauseTolerance, or 0 if the manager does not say.
+	// Tolerance is how long the resource may stop answering without consequences, or 0 if the manager does not say.
 	Tolerance time.Duration
-	// Others is the number of other started instances on this node.
+	// Others is how many other uses of the same resource are started on this node.
 	Others int
 	// Params that have a value, in the order of the metadata.
 	Params []Param
@@ -76,7 +76,7 @@ type Call struct {
 	Report resource.Report
 
 	rule *resource.Rule
-	// uncertainty is nil unless an action runs.
+	// uncertainty records why the result may be wrong, such as a lack of memory. It is nil unless an action runs.
 	uncertainty *uncertainty
 }
 
@@ -111,7 +111,8 @@ func (c *Call) IsProbe() bool {
 	return i == "" || i == "0"
 }
 
-// isFromOurManager reports whether our rgmanager runs the action, in its own process or as a child.
+// isFromOurManager reports whether our rgmanager runs the action, in its own process or as a child. For a
+// child it sets LogVariable to "parent".
 func (c *Call) isFromOurManager() bool {
 	return c.Dialect == InProcess || c.Env.Getenv(LogVariable) == "parent"
 }
@@ -130,7 +131,7 @@ const (
 	// timeout of fs, the longest of the common agents.
 	ActionLimit = 900 * time.Second
 	// LongLimit is the time limit for programs that somebody else wrote and that say nothing about their time. Our
-	// choice: runner.ActionLimit.
+	// choice: as long as rgmanager lets a whole action take.
 	LongLimit = 2 * time.Hour
 	// MaxOutput is how much output of a program is kept, in bytes. Our choice.
 	MaxOutput = 1 << 20
@@ -212,7 +213,7 @@ func (c *Call) Run(ctx context.Context, cmd platform.Cmd) (Output, error) {
 	if cmd.Env == nil {
 		cmd.Env = BaseEnviron()
 	}
-	// The instance is how rgmanager finds the processes that are left.
+	// By this entry in their environment, rgmanager finds the processes that the program leaves running.
 	if instance := InstanceVariable + c.Instance(); !slices.Contains(cmd.Env, instance) {
 		cmd.Env = append(slices.Clip(cmd.Env), instance)
 	}
@@ -245,10 +246,10 @@ func (c *Call) Stream(ctx context.Context, file, word string, env []string, line
 	if err != nil {
 		return Output{}, err
 	}
-	short, why := "", failureLine{}
+	shortageLine, why := "", failureLine{}
 	note := func(l string) {
 		if IsShortage(l) {
-			short = l
+			shortageLine = l
 		}
 		why.consider(l)
 	}
@@ -258,15 +259,17 @@ func (c *Call) Stream(ctx context.Context, file, word string, env []string, line
 	if n := w.Close(); n > 0 {
 		c.Warnf("%d more lines of output from %s were dropped", n, file)
 	}
-	c.recordShortage(cmd, res, short)
+	c.recordShortage(cmd, res, shortageLine)
 	return Output{Result: res, Text: why.text}, startError(err)
 }
 
 // Command returns the command for a program that runs in the control group of the resource from its first
 // instruction, so that a stop finds it even after a crash of rgmanager. Its limit is QueryLimit.
 func (c *Call) Command(program string, args ...string) platform.Cmd {
-	cmd := platform.Cmd{Path: program, Args: append([]string{c.Env.FS.Path(program)}, args...), Dir: "/",
-		Env: BaseEnviron(), StartInGroup: !c.inOwnCgroup() && !c.IsStatusCheck(), Limit: QueryLimit}
+	cmd := platform.Cmd{
+		Path: program, Args: append([]string{c.Env.FS.Path(program)}, args...), Dir: "/",
+		Env: BaseEnviron(), StartInGroup: c.groupsPrograms(), Limit: QueryLimit,
+	}
 	if root := c.root(); root != "" {
 		cmd.Env = append(cmd.Env, RootVariable+"="+root)
 	}
@@ -291,6 +294,10 @@ func (c *Call) inOwnCgroup() bool {
 	return c.Dialect != InProcess && c.Env.Getenv != nil && c.Env.Getenv(LogVariable) == "parent"
 }
 
+// groupsPrograms reports whether this call must put its programs into the control group of the resource. Those of a
+// status check are not a part of the resource.
+func (c *Call) groupsPrograms() bool { return !c.inOwnCgroup() && !c.IsStatusCheck() }
+
 // cgroupName is the control group of the resource.
 func (c *Call) cgroupName() string { return platform.GroupName(c.Instance(), c.root()) }
 
@@ -307,15 +314,18 @@ func (c *Call) root() string {
 const KillWait = time.Second
 
 // runWithLimit runs a program and kills it at the end of its limit. It returns even if the killed program does not
-// exit, which happens in an uninterruptible wait for a device or server that is gone.
+// exit, which happens in an uninterruptible wait for a device or server that is gone. The end of ctx kills
+// the program too, and is also reported as TimedOut.
 func (c *Call) runWithLimit(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	limit := cmd.Limit
-	cmd.Limit, cmd.LateOutput = 0, LateOutput(c.Env.FS, c.Type, c.Name)
+	cmd.Limit = 0 // The limit is watched below, and not by the runner.
+	cmd.LateOutput = LateOutput(c.Env.FS, c.Type, c.Name)
+	// A check must not inherit the daemon's protection from the OOM killer. Cmd.Group implies that for other actions.
 	cmd.Unprotected = c.IsStatusCheck()
 	began := c.Env.Clock.Now()
 	expired, stop := platform.AfterLimit(c.Env.Clock, limit)
 	defer stop()
-	if !c.inOwnCgroup() && !c.IsStatusCheck() {
+	if c.groupsPrograms() {
 		cmd.Group = c.cgroupName()
 	}
 	p, err := c.Env.Runner.Start(context.WithoutCancel(ctx), cmd)
@@ -433,11 +443,12 @@ const awaitInterval = time.Second
 // timeout, so there it is that timeout minus a margin for a clean exit. rgmanager's
 // timeout, whether a hint or enforced, can give more time than def, but never less.
 func (c *Call) Budget(def time.Duration) time.Duration {
-	before := func(end time.Duration) time.Duration { return end - min(end/10, 2*time.Second) }
+	// The margin is a tenth of the time, and 2 s at most.
+	minusMargin := func(end time.Duration) time.Duration { return end - min(end/10, 2*time.Second) }
 	if c.Dialect != OCF || c.Timeout <= 0 {
-		return max(def, c.Timeout, before(c.Enforced))
+		return max(def, c.Timeout, minusMargin(c.Enforced))
 	}
-	return before(c.Timeout)
+	return minusMargin(c.Timeout)
 }
 
 // Environ is the environment for programs that are agents themselves: what

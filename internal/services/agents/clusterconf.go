@@ -34,8 +34,9 @@ func Subtree(e *xmldoc.Element) []*xmldoc.Element {
 	return out
 }
 
-// unmountedPoint is the mount point of a file system in cluster.conf that is not mounted
-// here, and on which a parameter of the resource names a file, or "".
+// unmountedPoint looks for a parameter of the resource that names a file on a file system of cluster.conf which is not
+// mounted here. It returns that mount point, or "" if there is none or it cannot tell. The resource's own parameter
+// "mountpoint" does not count, because an unmounted file system does not hide its own mount point.
 func (c *Call) unmountedPoint() string {
 	doc, err := ReadCluster(c)
 	if err != nil {
@@ -59,7 +60,8 @@ func (c *Call) unmountedPoint() string {
 	return ""
 }
 
-// MayExist reports whether a file exists, or may exist on a file system of cluster.conf.
+// MayExist reports whether a file exists, or lies below a mount point in cluster.conf. That file system may be mounted
+// on another node now, so a missing file proves nothing there.
 func (c *Call) MayExist(file string) bool {
 	if c.Exists(file) {
 		return true

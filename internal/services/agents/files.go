@@ -36,8 +36,8 @@ const (
 // IsMissing reports whether err means that a file does not exist.
 func IsMissing(err error) bool { return errors.Is(err, fs.ErrNotExist) }
 
-// ReadText returns the text of a file, or "" if it cannot be read. If that is because of a
-// shortage, recordingFS has recorded it.
+// ReadText returns the text of a file, or "" if it cannot be read. A lack of memory or descriptors is not lost by
+// that: c.Env.FS is a recordingFS, which notes such errors for the result of the action.
 func (c *Call) ReadText(file string) string {
 	text, err := c.Env.FS.ReadFile(file)
 	if err != nil {
@@ -83,9 +83,8 @@ func (c *Call) ListFolder(folder string) (out []string) {
 	return out
 }
 
-// ReadLimited reads a file that is not longer than limit bytes.
-// It uses ReadFile, not platform.ReadAtMost: recordingFS does not see the errors of
-// an open file.
+// ReadLimited reads a regular file that is not longer than limit bytes. It checks the size first and then calls
+// ReadFile, because recordingFS would not see the errors of reading from an open file.
 func ReadLimited(c *Call, name string, limit int64) ([]byte, error) {
 	info, err := c.Env.FS.Stat(name)
 	if err != nil {
@@ -100,19 +99,21 @@ func ReadLimited(c *Call, name string, limit int64) ([]byte, error) {
 	return c.Env.FS.ReadFile(name)
 }
 
-// WriteKernelFile writes one word to a file of the kernel.
+// WriteKernelFile writes one word to a file in /proc or /sys. If the kernel blocks, it gives up after QueryLimit, and
+// the write goes on in the background.
 func WriteKernelFile(c *Call, file, word string) error {
-	err, ok := WithLimit(c, QueryLimit, func() error {
+	err, inTime := WithLimit(c, QueryLimit, func() error {
 		f, err := c.Env.FS.OpenFile(file, os.O_WRONLY, 0)
 		if err != nil {
 			return err
 		}
 		defer f.Close()
-		escape := strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`) // as in the mount table
+		// The word may be a path, so white space in it is escaped as in the mount table.
+		escape := strings.NewReplacer(`\`, `\134`, " ", `\040`, "\t", `\011`, "\n", `\012`)
 		_, err = io.WriteString(f, escape.Replace(word)+"\n")
 		return err
 	})
-	if !ok {
+	if !inTime {
 		return fmt.Errorf("write %s to %s: no answer within %v", word, file, phrase.Duration(QueryLimit))
 	}
 	return err

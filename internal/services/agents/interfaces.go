@@ -10,7 +10,7 @@ import (
 
 // Net is the network access that the ip agent needs. platform/netif implements it.
 type Net interface {
-	// State lists interfaces and addresses. The result is not changed.
+	// State lists interfaces and addresses. The caller must not change the result.
 	State() (*platform.Network, error)
 	// Refresh makes sure that the next State shows an address if it is there, whoever has added it.
 	Refresh(a netip.Addr)
@@ -92,17 +92,19 @@ type Units interface {
 	Running() bool
 	// Describe returns the units with these names, in the same order.
 	Describe(ctx context.Context, names ...string) ([]platform.Unit, error)
-	// Check is Describe for a status check. While a unit stays in the same run, its dependencies may be old.
+	// Check is a cheaper Describe for repeated status checks. Until a unit is restarted, it may return the
+	// dependencies that an earlier call has read.
 	Check(ctx context.Context, names ...string) ([]platform.Unit, error)
 	// Start, Stop and Reload wait for the end of the job.
 	Start(ctx context.Context, unit string) error
 	Stop(ctx context.Context, unit string) error
 	Reload(ctx context.Context, unit string) error
-	// Hold keeps a shutdown from stopping a unit and its parts until Release is called.
-	// It returns those that it cannot hold.
+	// Hold keeps a shutdown of the machine from stopping a unit and its parts, the units that stop with it, until
+	// Release is called. It returns the units that it cannot hold, because they are ordered after the cluster manager.
 	Hold(ctx context.Context, unit string, parts []string) (loose []string, err error)
 	Release(ctx context.Context, unit string) error
-	// Mark makes platform.Unit.Marker show the jobs that stop or restart a unit from now on.
+	// Mark starts a companion unit that systemd stops and restarts along with unit. From then on, platform.Unit.Marker
+	// tells a requested stop or restart from a crash.
 	Mark(ctx context.Context, unit string) error
 	// ShuttingDown reports whether the machine is shutting down.
 	ShuttingDown(ctx context.Context) (bool, error)

@@ -95,14 +95,15 @@ func CgroupResource(group string) string {
 // cgroupOf is the control group of a process (cgroups(7), version 2), or "".
 func (c *Call) cgroupOf(dir string) string { return platform.Cgroup(c.ReadText(dir + "cgroup")) }
 
-// ResourceProcesses lists the processes in the control group of the resource.
+// ResourceProcesses lists the live processes of the resource that a stop may kill. That excludes those in containers,
+// and the vital daemons of the node, such as corosync.
 func (c *Call) ResourceProcesses() []int {
 	all := c.Scanner.scan(c)
 	mine := slices.Clone(all.byCgroup[c.cgroupName()])
 	for _, pid := range all.ungrouped {
 		// The environment counts only on a machine without control groups, because any user can start a process with
 		// any environment.
-		if is, _ := c.OwnsProcess(pid); is {
+		if owned, _ := c.OwnsProcess(pid); owned {
 			mine = append(mine, pid)
 		}
 	}
@@ -124,7 +125,7 @@ func (c *Call) StopProgram(
 	stopDone := c.Scanner.announceStop()
 	defer stopDone()
 	wait := ExitWait
-	c.Resume(kill, c.CgroupMembers()...)
+	c.Resume(kill, c.CgroupMembers()...) // A stopped or frozen process could not obey the stop.
 	if cannotRun == nil {
 		err := run(ctx, c, "stop")
 		if err != nil && Code(err) != NotInstalled {
@@ -152,7 +153,9 @@ func (c *Call) EndLeftovers(ctx context.Context, kill Kill, wait time.Duration) 
 	if len(left) == 0 {
 		return true
 	}
-	defer c.removeCgroup(c.cgroupOf(ProcFile(left[0], "")))
+	// Read the path of the resource's control group from any of its processes, while they still exist.
+	group := c.cgroupOf(ProcFile(left[0], ""))
+	defer c.removeCgroup(group)
 	if c.Poll(ctx, PollInterval, wait, func() bool { return len(c.ResourceProcesses()) == 0 }) {
 		return true
 	}
@@ -162,25 +165,26 @@ func (c *Call) EndLeftovers(ctx context.Context, kill Kill, wait time.Duration) 
 // Terminate ends the processes of a list, first with SIGTERM and then with SIGKILL. That
 // includes those that start meanwhile. It reports whether the list is empty.
 func (c *Call) Terminate(ctx context.Context, kill Kill, list func() []int) bool {
-	// end sends a signal once to each process of the list, and waits for the list to become empty. left is always the
-	// latest list, and lastSignal has the signal that each process got last.
+	// left is always the latest list, and lastSignal has the signal that each process got last.
 	left, lastSignal := list(), map[int]int{}
+	// signalAll sends a signal to the processes that have not had it yet, and reports whether the list is then empty.
+	signalAll := func(signal int) bool {
+		targets := slices.DeleteFunc(left, func(pid int) bool { return lastSignal[pid] == signal })
+		if len(targets) > 0 {
+			c.Warnf("Sending signal %d to %d processes that %s left behind: %v",
+				signal, len(targets), c.Instance(), targets)
+		}
+		for _, pid := range targets {
+			lastSignal[pid] = signal
+			if err := kill(pid, signal); err != nil && Alive(c, pid) {
+				c.Warnf("Send signal %d to process %d: %v", signal, pid, err)
+			}
+		}
+		left = list()
+		return len(left) == 0
+	}
 	end := func(signal int, wait time.Duration) bool {
-		return len(left) == 0 || c.Poll(ctx, PollInterval, wait, func() bool {
-			left = slices.DeleteFunc(left, func(pid int) bool { return lastSignal[pid] == signal })
-			if len(left) > 0 {
-				c.Warnf("Sending signal %d to %d processes that %s left behind: %v",
-					signal, len(left), c.Instance(), left)
-			}
-			for _, pid := range left {
-				lastSignal[pid] = signal
-				if err := kill(pid, signal); err != nil && Alive(c, pid) {
-					c.Warnf("Send signal %d to process %d: %v", signal, pid, err)
-				}
-			}
-			left = list()
-			return len(left) == 0
-		})
+		return len(left) == 0 || c.Poll(ctx, PollInterval, wait, func() bool { return signalAll(signal) })
 	}
 	if end(SIGTERM, SignalWait) {
 		return true
@@ -197,10 +201,10 @@ func (c *Call) Terminate(ctx context.Context, kill Kill, list func() []int) bool
 			break
 		}
 	}
-	return end(SIGKILL, 0)
+	return end(SIGKILL, 0) // This last attempt does not wait, and is made even if ctx has ended.
 }
 
-// Work returns what some processes have done so far.
+// Work samples /proc/PID/stat and /proc/PID/io of some processes. Two samples show whether they were busy in between.
 func (c *Call) Work(pids []int) platform.Work {
 	work := platform.Work{}
 	for _, pid := range pids {
@@ -209,8 +213,7 @@ func (c *Call) Work(pids []int) platform.Work {
 	return work
 }
 
-// removeCgroup removes the folder of an empty control group. One of rgmanager is
-// removed by itself.
+// removeCgroup removes a control group that was made for a resource, if it is empty. It leaves other groups alone.
 func (c *Call) removeCgroup(group string) {
 	mounts, err := Mounts(c)
 	if err != nil || !strings.HasPrefix(path.Base(group), platform.GroupPrefix) {
@@ -218,7 +221,7 @@ func (c *Call) removeCgroup(group string) {
 	}
 	for _, m := range mounts {
 		if m.Type == "cgroup2" {
-			_ = c.Env.FS.Remove(path.Join(m.Point, group)) // unless something is in it
+			_ = c.Env.FS.Remove(path.Join(m.Point, group)) // It fails if the group still has processes.
 			return
 		}
 	}

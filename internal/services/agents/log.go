@@ -13,7 +13,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file logs the messages of an agent, in the form that its manager expects.
+// This file logs the messages of an agent, in the form that its manager expects. The dialect of a call names that
+// manager: rgmanager running the agent as a program (RGManager) or within its own process (InProcess), or Pacemaker
+// (OCF). A probe is Pacemaker's question whether a resource runs on a node where it may well be stopped.
 //
 // A logged error is one that the agent goes on without. If its cause is a shortage on this machine, or a daemon that
 // did not answer (platform.Unknown), the action may have overlooked something. A failure of the action, and the
@@ -41,13 +43,14 @@ func (c *Call) Tracef(format string, args ...any) {
 // Infof logs a step of an action.
 func (c *Call) Infof(format string, args ...any) { c.Logf(slog.LevelInfo, format, args...) }
 
-// Noticef logs what rgmanager's agents log at that level.
+// Noticef logs a normal but significant event.
 func (c *Call) Noticef(format string, args ...any) { c.Logf(platform.LevelNotice, format, args...) }
 
 // Warnf logs a problem that does not fail the action.
 func (c *Call) Warnf(format string, args ...any) { c.Logf(slog.LevelWarn, format, args...) }
 
-// Errorf logs a failure. To log it only once, return Quiet afterwards, or return the error without calling Errorf.
+// Errorf logs a failure. The error that an action returns is logged too, so return Quiet after Errorf. That is an
+// error without a message.
 func (c *Call) Errorf(format string, args ...any) { c.Logf(slog.LevelError, format, args...) }
 
 // Alertf logs a problem that needs immediate attention.
@@ -78,6 +81,7 @@ func (c *Call) logFailure(err error) {
 		c.Errorf("%v", err)
 		return
 	}
+	// A transient fault, such as a lost link, may pass by itself. rgmanager waits for that, but not in a start.
 	managerRetries := e.Fault == resource.Transient && c.Dialect == InProcess && c.Action != "start"
 	absent := e.Code == NotRunning || e.Code == NotInstalled
 	switch {
@@ -129,7 +133,7 @@ func (c *Call) Logf(level slog.Level, format string, args ...any) {
 		if level >= slog.LevelError {
 			io.WriteString(c.Env.Stderr, ExitReason+text+"\n") // pcs status shows the last one
 		}
-	default:
+	default: // The agent runs within rgmanager, so it has no output of its own.
 		c.sendToLog("rgmanager", level, "["+c.Type+"] "+text)
 	}
 }

@@ -25,18 +25,18 @@ type Machine struct {
 	// DeviceInUse reports whether the kernel or a program has a block device open exclusively (O_EXCL in open(2)).
 	// That is the case as long as it is mounted anywhere on this node.
 	DeviceInUse func(device string) (bool, error)
-	// DeviceOfFile is the device that a file is on, "major:minor". It may hang.
+	// DeviceOfFile returns the device that a file is on, as "major:minor". It may hang if that device does.
 	DeviceOfFile func(file string) string
 	// TryLock locks a file that exists, against other processes and goroutines. It fails at
 	// once if one of them holds the lock.
 	TryLock func(file string) (release func(), err error)
 	// Net opens the network interfaces. Agents that do not need the network never call it.
 	Net func() (Net, error)
-	// Client talks to the servers that an agent started.
+	// Client makes HTTP requests to the servers that an agent has started.
 	Client WebClient
 	// IPVS connects to the kernel's load balancer.
 	IPVS func() (IPVS, error)
-	// Checker asks the real servers of a load balancer.
+	// Checker tests whether the back-end servers of a load balancer answer.
 	Checker ServerChecker
 	// Ping sends one echo request to an address or a host name, and waits for the answer until ctx ends.
 	Ping func(ctx context.Context, host string) error
@@ -52,13 +52,14 @@ type Machine struct {
 
 // Kind describes a built-in resource agent.
 type Kind struct {
-	// Type is the resource type, "ip".
+	// Type is the resource type, such as "ip".
 	Type string
-	// Summary is what it looks after: "a virtual IP address".
+	// Summary says what the agent manages, such as "a virtual IP address".
 	Summary string
-	New     func(Machine) *Agent
-	// Examine is the preflight check beyond validate-all, or nil. It returns why the resource could not start on this
-	// node, and for a file system its UUID.
+	// New returns the agent for a machine.
+	New func(Machine) *Agent
+	// Examine checks, before a configuration is activated, what the action validate-all does not. It may be nil. Its
+	// error says why the resource could not start on this node. For a file system, it also returns the UUID.
 	Examine func(context.Context, Examination) (uuid string, err error)
 }
 

@@ -1,4 +1,6 @@
-// This file runs an agent as a program: it turns the command line and the environment into a Call.
+// This file runs an agent as a program: it turns the command line and the environment into a Call. The "manager" that
+// calls an agent is rgmanager or Pacemaker. The Dialect says which, because they expect different exit statuses:
+// dialect.Choose(a, b) is a for rgmanager, and b for Pacemaker (OCF). The "rule" of an agent is its parsed metadata.
 
 package agents
 
@@ -74,7 +76,7 @@ func (a *Agent) wouldAcceptBare(ctx context.Context, c *Call) bool {
 	return c.checkRequired() == nil && a.validate(ctx, c) == nil
 }
 
-// maxArgs returns how many words may follow an action.
+// maxArgs returns how many words may follow an action. Only the agent's additional actions, a.More, take any.
 func (a *Agent) maxArgs(action string) int {
 	for _, m := range a.More {
 		if m.Name == action {
@@ -141,13 +143,14 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 		return nil, err
 	}
 	c := &Call{Env: env, Dialect: d, Type: a.Type, Action: action, rule: rule}
-	c.Tolerance, _ = time.ParseDuration(env.Getenv(ToleranceVariable)) // It is 0 under another manager.
+	// Only our rgmanager says how long a server may pause. Without the variable, the result is 0.
+	c.Tolerance, _ = time.ParseDuration(env.Getenv(ToleranceVariable))
 	for i := range rule.Params {
 		if v := env.Getenv("OCF_RESKEY_" + rule.Params[i].Name); v != "" {
 			c.Params = append(c.Params, Param{rule.Params[i].Name, v})
 		}
 	}
-	if rule.OpenParams {
+	if rule.OpenParams { // The agent also takes parameters that its metadata do not declare.
 		for _, kv := range env.Environ() {
 			k, v, _ := strings.Cut(kv, "=")
 			k, ok := strings.CutPrefix(k, "OCF_RESKEY_")
@@ -159,14 +162,15 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 			}
 		}
 	}
-	c.Name = strings.TrimPrefix(env.Getenv("OCF_RESOURCE_INSTANCE"), a.Type+":")
-	if d == OCF {
-		c.Name = env.Getenv("OCF_RESOURCE_INSTANCE")
+	c.Name = env.Getenv("OCF_RESOURCE_INSTANCE")
+	if d != OCF { // rgmanager passes TYPE:NAME.
+		c.Name = strings.TrimPrefix(c.Name, a.Type+":")
 	}
 	c.fillName()
 	if c.Depth, err = envNumber(env, "OCF_CHECK_LEVEL"); err != nil {
 		return nil, err
 	}
+	// This is the number of other started instances of the resource on this node.
 	if c.Others, err = envNumber(env, "OCF_RESKEY_RGMANAGER_meta_refcnt"); err != nil {
 		return nil, err
 	}
@@ -175,7 +179,7 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 		return nil, err
 	}
 	c.Timeout = time.Duration(seconds) * time.Second
-	if d == OCF {
+	if d == OCF { // Pacemaker has a variable of its own, in milliseconds.
 		ms, err := envNumber(env, "OCF_RESKEY_CRM_meta_timeout")
 		if err != nil {
 			return nil, err
@@ -185,7 +189,8 @@ func (a *Agent) NewCall(env platform.Env, d Dialect, action string) (*Call, erro
 	return c, nil
 }
 
-// fillName fills the name and the primary parameter from each other.
+// fillName fills the name and the primary parameter from each other. The primary parameter identifies a resource, as
+// the address does for <ip>. If a rule has one, it comes first.
 func (c *Call) fillName() {
 	if len(c.rule.Params) == 0 || !c.rule.Params[0].Primary {
 		return
@@ -221,8 +226,8 @@ func envNumber(env platform.Env, name string) (int, error) {
 	return int(n), nil
 }
 
-// NewCallFor makes a call inside this process: name and parameters as the
-// resource tree has them.
+// NewCallFor returns a call for an action that runs inside this process. The name and the parameters come from the
+// resource tree, and not from the environment. depth is the check level.
 func (a *Agent) NewCallFor(env platform.Env, action string, depth int, name string, params []Param) (*Call, error) {
 	rule, err := a.Rule()
 	if err != nil {

@@ -60,7 +60,8 @@ func MountAt(mounts []Mount, point string) *Mount {
 	return nil
 }
 
-// RealPath resolves symlinks as far as they lead, below the root folder.
+// RealPath resolves the symlinks in a name. It returns the name unchanged if that fails. Env.FS may have its root in a
+// folder of the real file system, and both the name and the result are relative to that root.
 func (c *Call) RealPath(name string) string {
 	p, err := filepath.EvalSymlinks(c.Env.FS.Path(name))
 	if err != nil {
@@ -80,7 +81,7 @@ const maxSymlinks = 40
 // that cannot be a link, and accessing it may hang.
 func (c *Call) ResolveMountPoint(name string, mounts []Mount) string {
 	root := strings.TrimSuffix(c.Env.FS.Path("/"), "/")
-	done, links := "/", 0
+	done, links := "/", 0 // done is the part that has been resolved, and rest is what remains.
 	for rest := path.Clean(name); rest != ""; {
 		var elem string
 		elem, rest, _ = strings.Cut(rest, "/")
@@ -103,6 +104,7 @@ func (c *Call) ResolveMountPoint(name string, mounts []Mount) string {
 		}
 		if path.IsAbs(target) {
 			done = "/"
+			// A link may name its target by the real path, which begins with the root of Env.FS.
 			if below, ok := strings.CutPrefix(target, root+"/"); ok {
 				target = below
 			}

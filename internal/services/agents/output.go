@@ -42,6 +42,7 @@ func ParseOCFLogLine(line string) (level slog.Level, text string, ok bool) {
 	head, text, found := strings.Cut(line, ": ")
 	word := head[strings.LastIndexAny(head, " _")+1:]
 	level, known := platform.ParseLevel(word)
+	// ParseLevel also accepts a single digit, which does not count here.
 	isLevel := known && len(word) > 1
 	standsOut := word == head || word == strings.ToUpper(word) // Otherwise it is just the last word of a phrase.
 	ok = found && isLevel && standsOut
@@ -62,19 +63,21 @@ const (
 	rankExitReason
 )
 
-func (w *failureLine) consider(line string) {
+// consider keeps a line if it explains the failure at least as well as the best one so far.
+func (best *failureLine) consider(line string) {
 	next := failureLine{line, rankAnyLine}
 	if text, ok := strings.CutPrefix(line, ExitReason); ok {
 		next = failureLine{strings.TrimSpace(text), rankExitReason}
 	} else if level, text, ok := ParseOCFLogLine(line); ok && level >= platform.LevelErr {
 		next = failureLine{text, rankError}
 	}
-	if next.text != "" && next.rank >= w.rank {
-		*w = next
+	if next.text != "" && next.rank >= best.rank {
+		*best = next
 	}
 }
 
-// ReasonSuffix is the end of a message about a failure: the text of Stream, if there is one.
+// ReasonSuffix returns ": " and o.Text, to end a message about a failure, or "" if there is no text. It is for the
+// result of Call.Stream, whose Text is only the failureLine.
 func (o Output) ReasonSuffix() string {
 	if o.Text == "" {
 		return ""
@@ -82,17 +85,16 @@ func (o Output) ReasonSuffix() string {
 	return ": " + o.Text
 }
 
-// StartInBackground starts a program that stays, in its own process group, with its
-// output appended to a file below /var/log/cluster. gone reports whether it has
-// ended; nothing stops it when the action ends.
+// StartInBackground starts a long-running program in its own process group. Nothing stops it when the action ends. Its
+// output is appended to the file log, below /var/log/cluster. gone reports whether it has ended.
 func StartInBackground(
 	ctx context.Context, c *Call, cmd platform.Cmd,
 ) (p platform.Process, gone func() bool, log string, err error) {
-	real, err := c.Find(cmd.Path)
+	program, err := c.Find(cmd.Path)
 	if err != nil {
 		return nil, nil, "", err
 	}
-	cmd.Path = real
+	cmd.Path = program
 	log = OutputFile(c.Type, c.Name)
 	// The output goes to a file and not to a pipe, because the program outlives this process.
 	f, err := openOutput(c.Env.FS, log)
@@ -106,12 +108,14 @@ func StartInBackground(
 		return nil, nil, "", &Error{Code: NotInstalled, Err: err}
 	}
 	var ended atomic.Bool
-	// It ends with the program, or with this process.
+	// This goroutine ends with the program, or with this process. Only the end matters, not the exit status.
 	go func() { _, _ = p.Wait(); ended.Store(true) }()
 	return p, ended.Load, log, nil
 }
 
-// InGroup returns a command whose processes ResourceProcesses finds, even after this process has died.
+// InGroup returns a command whose processes ResourceProcesses finds, even after this process has died. They are marked
+// by a variable in their environment, and start in the control group of the resource. If rgmanager has already put
+// this whole agent into a control group, they inherit that one.
 func (c *Call) InGroup(cmd platform.Cmd) platform.Cmd {
 	cmd.Env = append(cmd.Env, InstanceVariable+c.Instance())
 	if !c.inOwnCgroup() {

@@ -13,7 +13,8 @@ import (
 // Param is a parameter of a resource.
 type Param struct{ Name, Value string }
 
-// Param returns a parameter's value or default, "" without either.
+// Param returns a parameter's value or default, "" without either. The defaults are in c.rule, the agent's metadata,
+// which is nil in a Call that was not made by NewCall or NewCallFor.
 func (c *Call) Param(name string) string {
 	for i := range c.Params {
 		if c.Params[i].Name == name {
@@ -28,7 +29,8 @@ func (c *Call) Param(name string) string {
 	return ""
 }
 
-// Misconfigured returns the error for a parameter that is wrong on every node.
+// Misconfigured returns the error for a parameter that is wrong on every node. Its exit status is BadArguments for
+// rgmanager, and NotConfigured for Pacemaker.
 func (c *Call) Misconfigured(format string, args ...any) error {
 	return Fail(c.Dialect.Choose(BadArguments, NotConfigured), format, args...)
 }
@@ -81,15 +83,19 @@ func (c *Call) IsDefault(param string) bool {
 	return c.Declares(param) && c.Param(param) == c.rule.Param(param).Default
 }
 
+// maxNameBytes leaves room for a prefix and a suffix in a file name, which may have 255 bytes.
+const maxNameBytes = 200
+
 // CheckName checks that the resource's name is safe in paths and configuration files.
 func CheckName(c *Call) error {
+	// Invalid UTF-8 is decoded as U+FFFD, so it is refused too.
 	bad := func(r rune) bool { return unicode.IsControl(r) || strings.ContainsRune("/\\\"'%$\ufffd", r) }
 	if c.Name == "" {
 		return Fail(BadArguments, "the %s resource has no name", c.Type)
 	}
-	if strings.ContainsFunc(c.Name, bad) || len(c.Name) > 200 {
+	if strings.ContainsFunc(c.Name, bad) || len(c.Name) > maxNameBytes {
 		return Fail(BadArguments, "name of the %s resource is %q; it is used in file names, so it must have no "+
-			"slash, quote, backslash, $, %% or control character and at most 200 bytes", c.Type, c.Name)
+			"slash, quote, backslash, $, %% or control character and at most %d bytes", c.Type, c.Name, maxNameBytes)
 	}
 	return nil
 }
@@ -104,45 +110,48 @@ func NeverStarted(c *Call, err error) error {
 // replace or run: blanks separate, quotes and backslashes hold together.
 func SplitWords(text string) ([]string, error) {
 	var out []string
-	var b strings.Builder
-	open, quote, escaped := false, rune(0), false
+	var word strings.Builder
+	inWord := false  // A word has begun, although it may still be empty, as with "".
+	quote := rune(0) // This is the quote that is open, or 0.
+	escaped := false // The previous character was a backslash that escapes this one.
 	for _, r := range text {
 		switch {
 		case escaped:
+			// Between double quotes, a backslash escapes only a double quote or a backslash, and otherwise stays.
 			if quote == '"' && !strings.ContainsRune(`"\`, r) {
-				b.WriteByte('\\')
+				word.WriteByte('\\')
 			}
-			b.WriteRune(r)
+			word.WriteRune(r)
 			escaped = false
 		case r == '\\' && quote != '\'':
-			open, escaped = true, true
+			inWord, escaped = true, true
 		case quote != 0 && r == quote:
 			quote = 0
 		case quote != 0:
-			b.WriteRune(r)
+			word.WriteRune(r)
 		case r == '\'' || r == '"':
-			open, quote = true, r
+			inWord, quote = true, r
 		case strings.ContainsRune(" \t\n", r):
-			if open {
-				out = append(out, b.String())
-				b.Reset()
-				open = false
+			if inWord {
+				out = append(out, word.String())
+				word.Reset()
+				inWord = false
 			}
 		default:
-			open = true
-			b.WriteRune(r)
+			inWord = true
+			word.WriteRune(r)
 		}
 	}
 	if quote != 0 || escaped {
 		return nil, errors.New("its value has an unclosed quote")
 	}
-	if open {
-		out = append(out, b.String())
+	if inWord {
+		out = append(out, word.String())
 	}
 	return out, nil
 }
 
-// OptionWords are the words of a parameter.
+// OptionWords returns the value of a parameter, split by SplitWords.
 func OptionWords(c *Call, name string) ([]string, error) {
 	v := c.Param(name)
 	if strings.ContainsRune(v, 0) {

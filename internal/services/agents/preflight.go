@@ -5,12 +5,13 @@ import (
 	"strings"
 )
 
-// PreflightResource is a resource that is not running on this node, and that a preflight check examines.
+// PreflightResource is a resource that is not running on this node, and that a preflight check examines. That
+// check finds out whether the resource could start here, for example before a change of cluster.conf is activated.
 type PreflightResource struct {
 	Type, Name string
 	Params     []Param
-	// Held lists the addresses, mount points and devices that the cluster may be using now, and releases with the
-	// change.
+	// Held lists the addresses, mount points and devices of the services that the change replaces. They may be in
+	// use now, but will be free when the resource starts.
 	Held []string
 	// OnVolume says that its service has a volume group, so that its device may appear only with a start.
 	OnVolume bool
@@ -24,7 +25,8 @@ type PreflightResource struct {
 	LateDisks, LateNetworks bool
 }
 
-// programFolders hold only what is installed on each node, so no service mounts anything there.
+// programFolders are the directories of the agents' PATH, and the other usual ones. They hold only what is installed
+// on each node, so no service mounts anything there.
 var programFolders = strings.Split(Path+":/usr/local/bin:/usr/local/sbin:/etc/init.d:/etc/rc.d/init.d", ":")
 
 // ProgramFolders returns the folders into which programs and init scripts are installed.

@@ -91,11 +91,12 @@ func hasEnded(c *Call, dir string) bool {
 	if err != nil {
 		return true
 	}
-	f := platform.StatFields(string(stat))
-	if len(f) == 0 {
-		return false
+	fields := platform.StatFields(string(stat))
+	if len(fields) == 0 {
+		return false // The file exists, and does not say that the process has ended.
 	}
-	return f[0] == "Z" || f[0] == "X"
+	state := fields[0]
+	return state == "Z" || state == "X" // a zombie, or dead
 }
 
 // IsVital reports whether a process is a daemon that this node needs to stay in the cluster: one of our own, corosync,
@@ -118,7 +119,8 @@ func (c *Call) IsVital(pid int) bool {
 	return ofCluster || ofSystemd
 }
 
-// SystemService matches the control group of a unit. What rgmanager starts is in groups below its own.
+// SystemService matches the text of /proc/PID/cgroup if the process is directly in a system service of systemd. It
+// does not match the resources that rgmanager starts, because they are in groups below that of its unit.
 var SystemService = lazyregexp.New(`(?m):/system\.slice/([^/]+\.slice/)*[^/]+\.service$`)
 
 // RunsAsRegularUser reports whether a process belongs to a regular user and not to a system account (login.defs(5),
@@ -158,11 +160,16 @@ func SystemDaemons(c *Call, names ...string) []Process {
 		if !Alive(c, p.PID) || c.InContainer(p.PID) {
 			return true
 		}
-		exe, err := c.Env.FS.Readlink(ProcFile(p.PID, "exe"))
-		if err != nil {
-			return false // a thread of the kernel has none
-		}
-		dir, file := path.Split(strings.TrimSuffix(exe, " (deleted)"))
-		return file != p.Command || !slices.Contains([]string{"/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"}, dir)
+		return !runsSystemProgram(c, p)
 	})
+}
+
+// runsSystemProgram reports whether a process is a kernel thread, or runs the system's program of its name.
+func runsSystemProgram(c *Call, p Process) bool {
+	exe, err := c.Env.FS.Readlink(ProcFile(p.PID, "exe"))
+	if err != nil {
+		return true // A kernel thread has no program.
+	}
+	dir, file := path.Split(strings.TrimSuffix(exe, " (deleted)"))
+	return file == p.Command && slices.Contains([]string{"/usr/sbin/", "/usr/bin/", "/sbin/", "/bin/"}, dir)
 }

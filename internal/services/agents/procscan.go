@@ -7,13 +7,13 @@ import (
 	"time"
 )
 
-// scanWait is how long a scan waits for each other stop that is under way, so that
-// those can join it. Our choice: nothing for a single stop, and 32 ms for rgmanager's 64.
+// scanWait is how long a scan is put off for each other stop that is under way, so that those stops can join it. Our
+// choice: a single stop does not wait, and the 64 that rgmanager may run at once wait 32 ms.
 const scanWait = 500 * time.Microsecond
 
-// ProcessScanner lets the calls of one machine share their scans of all its processes. Each stop
-// ends with such a scan, which costs more than a short script. A call only gets a scan
-// that began after it had asked, so it proves as much as its own. Safe for concurrent use.
+// ProcessScanner lets the agent calls of one machine share their scans of /proc. The stop of a program ends with such
+// a scan for leftover processes, which costs more than a short script. A call only gets a scan that began after it had
+// asked, so a shared scan proves as much as one of its own. It is safe for concurrent use.
 type ProcessScanner struct {
 	stops atomic.Int64 // that are under way
 
@@ -24,11 +24,12 @@ type ProcessScanner struct {
 // scanRound is one shared scan.
 type scanRound struct {
 	done chan struct{}
-	// found is nil after done if the result is uncertain.
+	// found may be read once done is closed. It is nil if the scan may be incomplete, because the call that made it
+	// has run short of something, such as file descriptors. Call.uncertainty records that.
 	found *processTable
 }
 
-// processTable are the processes of a machine that may belong to a resource. It is not to be changed.
+// processTable has the processes of a machine that may belong to a resource. It is shared, and must not be changed.
 type processTable struct {
 	// byCgroup are those in the control group of a resource, by its platform.GroupName.
 	byCgroup map[string][]int
@@ -36,7 +37,7 @@ type processTable struct {
 	ungrouped []int
 }
 
-// announceStop notes a stop that will ask soon, until done is called. s may be nil.
+// announceStop counts a stop that will soon ask for a scan, until done is called. s may be nil.
 func (s *ProcessScanner) announceStop() (done func()) {
 	if s == nil {
 		return func() {}
@@ -47,6 +48,7 @@ func (s *ProcessScanner) announceStop() (done func()) {
 
 // scan returns the processes as they were at some time during this call. s may be nil.
 func (s *ProcessScanner) scan(c *Call) *processTable {
+	// A call outside an agent's action has no c.uncertainty, so it could not tell others whether its scan is complete.
 	if s == nil || c.uncertainty == nil {
 		return c.scanProcesses()
 	}
@@ -62,15 +64,16 @@ func (s *ProcessScanner) scan(c *Call) *processTable {
 	}
 	<-r.done
 	if r.found == nil {
-		return c.scanProcesses() // each call must record its own uncertainty
+		return c.scanProcesses() // If this scan is incomplete too, c.uncertainty records that for this call.
 	}
 	return r.found
 }
 
-// runRound does the scan of a round.
+// runRound waits for other stops to join a round, closes it to newcomers, and scans for all that have joined.
 func (s *ProcessScanner) runRound(c *Call, r *scanRound) *processTable {
 	defer close(r.done)
-	// A stop that is interrupted still serves the others.
+	// The others depend on this scan, so it goes on even if the caller is interrupted. If no stop is
+	// under way, the time is negative and Sleep returns at once.
 	_ = c.Sleep(context.Background(), time.Duration(s.stops.Load()-1)*scanWait)
 	s.mu.Lock()
 	s.next = nil

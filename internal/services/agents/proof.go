@@ -94,13 +94,14 @@ func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof
 	_ = c.Await(ctx, proofWait, func() error {
 		a, err = client.ConfirmInactive(ctx, api.ConfirmInactiveRequest{Node: node, Resource: c.Instance()})
 		inFlux := a.Code == api.ResultAgain || a.Code == api.ResultFencePending
-		switch refusal := new(unixhttp.Error); {
+		var refusal *unixhttp.Error
+		switch {
 		case errors.As(err, &refusal), errors.Is(err, context.DeadlineExceeded):
 			return err // rgmanager is starting, or the other node has gone meanwhile
 		case err == nil && inFlux:
 			return fmt.Errorf("%s has %s: %s", node, c.Instance(), cmp.Or(a.Reason, a.Text))
 		}
-		return nil
+		return nil // The answer or the error is final.
 	})
 	switch {
 	case err != nil:

@@ -22,7 +22,8 @@ const suspendedLimit = 2 * time.Second
 // cgroupMounts are where systemd mounts version 2 of control groups: alone, or beside version 1.
 var cgroupMounts = [...]string{"/sys/fs/cgroup", "/sys/fs/cgroup/unified"}
 
-// readCgroup returns the name and the text of a file of a control group, or "" twice.
+// readCgroup returns the path and the text of a file of a control group. Both are "" if the file is missing or empty,
+// or if group is "", which stands for a process without a control group of version 2.
 func (c *Call) readCgroup(group, name string) (file, text string) {
 	for _, mount := range cgroupMounts {
 		file = path.Join(mount, group, name)
@@ -36,8 +37,8 @@ func (c *Call) readCgroup(group, name string) (file, text string) {
 
 // stoppedBySignal reports whether a process waits for SIGCONT. One that a debugger holds has another state.
 func (c *Call) stoppedBySignal(pid int) bool {
-	f := platform.StatFields(c.ReadText(ProcFile(pid, "stat")))
-	return len(f) > 0 && f[0] == "T"
+	fields := platform.StatFields(c.ReadText(ProcFile(pid, "stat")))
+	return len(fields) > 0 && fields[0] == "T" // The first field is the state; see proc(5).
 }
 
 // FrozenCgroup returns the folder of the control group of a process if that is frozen, or "".
@@ -54,8 +55,10 @@ func (c *Call) FrozenCgroup(pid int) string {
 // the service.
 func (c *Call) SuspensionReason(pids []int) (why string) {
 	for _, pid := range pids {
-		switch stat := c.ReadText(ProcFile(pid, "stat")); {
-		case stat == "" || slices.Contains(pids, platform.ParentPID(stat)):
+		stat := c.ReadText(ProcFile(pid, "stat"))
+		ended := stat == ""
+		switch {
+		case ended || slices.Contains(pids, platform.ParentPID(stat)):
 			continue
 		case c.stoppedBySignal(pid):
 			why = fmt.Sprintf("process %d is stopped by a signal", pid)
@@ -99,14 +102,15 @@ func (c *Call) Resume(kill Kill, pids ...int) {
 	}
 }
 
-// CgroupMembers lists the processes that this manager has started for the resource. Unlike ResourceProcesses it needs
-// no scan, so each check can afford it. It is empty without version 2 of control groups.
+// CgroupMembers lists the processes that rgmanager has started for the resource. They are in the resource's control
+// group, which is below that of this process. Unlike ResourceProcesses it needs no scan of /proc, so each check can
+// afford it. It is empty without version 2 of control groups.
 func (c *Call) CgroupMembers() (pids []int) {
 	_, text := c.readCgroup(c.cgroupOf("/proc/self/"),
 		platform.GroupPrefix+url.PathEscape(c.cgroupName())+"/cgroup.procs")
 	for word := range strings.FieldsSeq(text) {
 		pid, err := strconv.Atoi(word)
-		if err != nil || pid <= 1 {
+		if err != nil || pid <= 1 { // 0 is a process of another PID namespace, and 1 is init.
 			continue
 		}
 		if !c.isOutputCopier(pid) {

@@ -22,11 +22,10 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// Unknown is the exit status of an action that could not find out, or could not
-// do, what it was asked for, because the machine was short of descriptors,
-// processes or memory, or because a program that knows did not answer. It says
-// nothing about the resource. Our choice: "temporary failure" of sysexits(3), for our
-// rgmanager alone. Others get Generic, Pacemaker after further tries.
+// Unknown is the exit status of an action that could not find out, or could not do, what it was asked for, because the
+// machine was short of descriptors, processes or memory, or because a program that knows did not answer. It says
+// nothing about the resource. The number is "temporary failure" of sysexits(3), and only our rgmanager gets it. Other
+// managers get Generic instead; for Pacemaker, the action is first repeated.
 const Unknown = 75
 
 const (
@@ -38,7 +37,7 @@ const (
 
 // Patterns of what programs print.
 var (
-	// shortageText is of shells, the dynamic linker and run times that get no process,
+	// shortageText matches the complaints of shells, the dynamic linker and language runtimes that get no process,
 	// thread, pipe or descriptor: dash, bash, BusyBox, ksh, Perl, Python and Go.
 	shortageText = lazyregexp.New(`(?i)can('t|not) fork|\bfork: (retry|resource|cannot)|pipe call failed|` +
 		`can('t|not) (make|create) pipe|(create new OS|start new) thread|` +
@@ -83,7 +82,8 @@ const oomKillLife = time.Minute
 // oomKills is this process's account of the kernel's kills for lack of memory.
 var oomKills struct {
 	mu sync.Mutex
-	// total is the kernel's number, which had grown at noticedAt. spent of those kills can explain nothing more.
+	// total is the kernel's count of kills, and noticedAt is when it was last seen to grow. spent is how many of those
+	// kills have already explained a death, or are too old to do so.
 	total, spent uint64
 	noticedAt    time.Time
 }
@@ -169,12 +169,14 @@ func (c *Call) recordShortage(cmd platform.Cmd, res platform.Result, short strin
 // an error, the action may have overlooked something. So its failure becomes an unknown result, and so does the
 // success of a stop.
 func (c *Call) runAction(ctx context.Context, do Action) error {
-	x := *c // something of the action may go on behind its end
-	x.uncertainty = &uncertainty{}
-	x.Env.FS, x.Env.Runner = recordingFS{c.Env.FS, x.uncertainty}, recordingRunner{c.Env.Runner, x.uncertainty}
-	err := do(ctx, &x)
-	c.Report = x.Report
-	why := x.uncertainty.cause()
+	// The action works on a copy, because a goroutine that it starts may outlive it, and must not affect the next try.
+	try := *c
+	try.uncertainty = &uncertainty{}
+	try.Env.FS = recordingFS{c.Env.FS, try.uncertainty}
+	try.Env.Runner = recordingRunner{c.Env.Runner, try.uncertainty}
+	err := do(ctx, &try)
+	c.Report = try.Report
+	why := try.uncertainty.cause()
 	if why == nil || platform.Unknown(err) {
 		return err
 	}
@@ -188,11 +190,13 @@ func (c *Call) runAction(ctx context.Context, do Action) error {
 // action as long as there is time, and a check with a transient fault for up to retryLimit.
 func (c *Call) runWithRetries(ctx context.Context, do Action) error {
 	err := c.runAction(ctx, do)
-	if c.Dialect != OCF {
+	if c.Dialect != OCF { // The caller is not Pacemaker.
 		return err
 	}
 	began := c.Env.Clock.Now()
 	recurringCheck := c.IsStatusCheck() && !c.IsProbe()
+	// limit says for how long after began the latest err is worth another try. It is 0 for a success or a real
+	// failure. Budget is the manager's timeout less a margin, or retryLimit if there is none.
 	limit := func() time.Duration {
 		mayPass := faultOf(err) == resource.Transient && Code(err) != NotRunning
 		switch {

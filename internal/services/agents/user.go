@@ -7,11 +7,14 @@ import (
 	"github.com/haobox/haobox/platform/nss"
 )
 
-// accountKeep says how old an answer of the name service may be for this action. Whatever acts on a running server
-// uses the answer that the start has got, so it neither waits for a directory nor fails with one.
+// accountKeep says how old an answer of the name service may be for this action. A start always asks again. Whatever
+// acts on a running server reuses the answer from the start, so that an outage of a directory service such as LDAP
+// neither delays nor fails it.
 func (c *Call) accountKeep() nss.Keep {
+	// Only runAction sets uncertainty. Without it, a command of an administrator is using the agent's code directly.
+	inAction := c.uncertainty != nil
 	switch {
-	case c.uncertainty == nil: // It is no action of a manager, but a command of an administrator.
+	case !inAction:
 		return nss.Recent
 	case c.Action == "start", c.Action == "restart", c.Action == "recover":
 		return nss.Fresh
@@ -21,7 +24,8 @@ func (c *Call) accountKeep() nss.Keep {
 	return nss.AsStarted
 }
 
-// User finds a user by name or by ID. The error is nss.ErrNotFound, or else platform.Unknown is true for it.
+// User finds a user by name or by ID. It returns nss.ErrNotFound if there is no such user. Any other error means
+// that the lookup itself has failed, and satisfies platform.Unknown.
 func (c *Call) User(ctx context.Context, name string) (nss.User, error) {
 	return nss.FindUser(ctx, c.Env, name, c.accountKeep())
 }

@@ -30,12 +30,14 @@ const (
 	readBytes   = 256 << 10
 	// journalLimit is how long journalctl may take.
 	journalLimit = 10 * time.Second
-	// JournalDelay is how long journald gets to store the last lines. "journalctl --sync" would hang with it.
+	// JournalDelay is how long journald gets to store the last lines. Waiting with "journalctl --sync" instead
+	// would hang if journald does.
 	JournalDelay = 500 * time.Millisecond
 )
 
-// Journal returns the lines of some units, and those of systemd about them, oldest first. They are from the runs
-// between two times. If the journal cannot be read, one line says so.
+// Journal returns the lines of some systemd units, and those of systemd about them, oldest first. They are from the
+// time between the start of the application and its failure. If the journal cannot be read, one line says so. units
+// must not be empty. The result also has the finding of searchJournal in these entries.
 func Journal(ctx context.Context, run platform.Runner, units []string, started, failed time.Time) Output {
 	// With --since, --lines would give the oldest lines in systemd 252.
 	args := []string{"journalctl", "--quiet", "--no-pager", "--all", "--reverse", "--output=json",
@@ -71,7 +73,8 @@ type entry struct {
 	AboutRun string `json:"INVOCATION_ID"`
 	PID      string `json:"_PID"`
 	// Exit is "exited" in the line in which systemd says that a process of the unit has ended by itself.
-	Exit  string `json:"EXIT_CODE"`
+	Exit string `json:"EXIT_CODE"`
+	// About is the value of UnitField.
 	About string `json:"OBJECT_SYSTEMD_UNIT"`
 }
 
@@ -94,21 +97,22 @@ func selectLines(output []byte, started, failed time.Time) (lines []string) {
 	return lines
 }
 
-// selectEntries takes the output of journalctl, newest first. journald dates standard output when it reads it, so a
-// few later lines count if they are from a run that began before the failure.
+// selectEntries returns the entries between two times, oldest first. output is that of journalctl, newest first.
+// journald dates standard output when it reads it, so a few later lines count if they are from a run that began before
+// the failure.
 func selectEntries(output []byte, started, failed time.Time) (entries []entry) {
-	earlier, late := map[string]bool{}, 0
+	runsBeforeFailure, late := map[string]bool{}, 0
 	for _, text := range slices.Backward(bytes.Split(output, []byte("\n"))) {
 		var e entry
 		if json.Unmarshal(text, &e) != nil || e.About != "" {
 			continue
 		}
-		ofEarlierRun := e.Run != "" && earlier[e.Run]
+		ofEarlierRun := e.Run != "" && runsBeforeFailure[e.Run]
 		switch at := e.time(); {
 		case at.Before(started):
 			continue
 		case !at.After(failed):
-			earlier[cmp.Or(e.AboutRun, e.Run)] = true
+			runsBeforeFailure[cmp.Or(e.AboutRun, e.Run)] = true
 		case ofEarlierRun && late < lateLines:
 			late++
 		default:
@@ -136,16 +140,17 @@ func File(files platform.FS, name string, started time.Time) []string {
 	return tail(f, 0, info.Size())
 }
 
-// tail returns the last whole lines between two offsets of a file. A line must begin at the first one.
+// tail returns the last whole lines of a file that come after the offset begin, where a line must start. end is the
+// size of the file.
 func tail(f io.Reader, begin, end int64) []string {
 	from := max(begin, end-readBytes)
-	at, can := f.(io.ReaderAt)
-	if !can {
+	at, ok := f.(io.ReaderAt)
+	if !ok {
 		return nil
 	}
 	text, _ := io.ReadAll(io.NewSectionReader(at, from, readBytes)) // A part is better than nothing.
 	lines := strings.Split(string(text), "\n")
-	if from > begin {
+	if from > begin { // The first line may be cut off.
 		return lines[1:]
 	}
 	return lines

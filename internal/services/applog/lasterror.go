@@ -65,14 +65,17 @@ func (o *Output) Add(other Output) {
 // LastError returns the line that best says what has gone wrong, or "" if none reads like an error.
 func (o Output) LastError() string { return o.text }
 
-// patterns match lines in lower case.
+// patterns classify lines in lower case: harmless ones are noError, and system, plain and bare stand for the ranks
+// with those names. stamp matches the time at the beginning of a line in its original case.
 var patterns = sync.OnceValue(func() (p struct{ harmless, system, plain, bare, stamp *regexp.Regexp }) {
+	// AH00558 is Apache's notice that it cannot determine the server's name.
 	p.harmless = regexp.MustCompile(`\b(warn|warning|notice|info|debug|note)([]:]| +[^ ])|ah00558|` +
 		`error log may have more|\b(no|0|without) errors?\b`)
 	p.system = regexp.MustCompile(`permission denied|operation not permitted|no such (file|device)|` +
 		`address (already )?in use|cannot assign requested address|no space left|read-only file system|` +
 		`input/output error|connection refused|connection timed out|no route to host|too many open files|` +
 		`cannot allocate memory|(not|is) a directory|disk quota exceeded|exec format error`)
+	// "error" does not count as the beginning of a longer name, such as error.log or error_page.
 	p.plain = regexp.MustCompile(`(error|exception)($|[^./_a-z-])|\b(fatal|panic|emerg|crit|critical|cannot|can't|` +
 		`could not|couldn't|unable to|failed to|invalid|denied|not found|does not exist|out of memory)\b`)
 	p.bare = regexp.MustCompile(`\b(failed|failure|aborting)\b`)
@@ -86,8 +89,9 @@ func rankOf(line string) rank {
 	p, line := patterns(), strings.ToLower(line)
 	harmless, plain := p.harmless.FindStringIndex(line), p.plain.FindStringIndex(line)
 	// The level of a line comes before its text, so "warning: cannot ..." is no error, but "error: no info ..." is.
+	harmlessComesFirst := harmless != nil && (plain == nil || harmless[0] <= plain[0])
 	switch {
-	case harmless != nil && plain == nil, harmless != nil && harmless[0] <= plain[0]:
+	case harmlessComesFirst:
 		return noError
 	case p.system.MatchString(line):
 		return systemError
@@ -101,7 +105,7 @@ func rankOf(line string) rank {
 	return noError
 }
 
-// search returns the last error among the last lines, or a better one from just before it.
+// search returns the last error among the last readEntries lines, or a better one from just before it.
 func search(all []string) (best finding) {
 	var lines []string
 	for _, line := range all[max(0, len(all)-readEntries):] {
@@ -111,17 +115,18 @@ func search(all []string) (best finding) {
 		}
 	}
 	// The search goes backward. Once it has met an error, it goes on for only errorReach more lines.
-	stopAt, at := 0, 0
+	stopAt, bestAt := 0, 0
 	for i := len(lines) - 1; i >= stopAt; i-- {
-		if r := rankOf(lines[i]); r > best.rank {
+		r := rankOf(lines[i])
+		if r > best.rank {
 			if best.rank == noError {
 				stopAt = max(0, i-errorReach)
 			}
-			best, at = finding{lines[i], r}, i
+			best, bestAt = finding{lines[i], r}, i
 		}
 	}
-	if at > 0 {
-		best.text = withContext(lines[at-1], best.text)
+	if bestAt > 0 {
+		best.text = withContext(lines[bestAt-1], best.text)
 	}
 	return best
 }
@@ -157,6 +162,7 @@ func searchJournal(entries []entry, failed time.Time) finding {
 			fallback = finding{text, managerError}
 		}
 	}
+	// If the application has written nothing, lastOwn is zero, and no exit is near its time.
 	exited := func(e entry) bool { return e.Exit == "exited" && e.time().Sub(lastOwn.time()).Abs() < exitReach }
 	if fallback.rank == noError && slices.ContainsFunc(entries, exited) {
 		fallback = finding{withoutTime(lastOwn.text()), lastWords}

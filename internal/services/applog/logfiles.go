@@ -16,7 +16,7 @@ import (
 
 const logDir = "/var/log"
 
-// Sizes has the log files of some units as they were at one time.
+// Sizes has the size and identity of log files at one time, by their paths.
 type Sizes map[string]fs.FileInfo
 
 // logNames returns where packages usually put the error log of a unit, relative to logDir. For redis-server.service,
@@ -38,7 +38,8 @@ func logNames(unit string) (names []string) {
 }
 
 // eachLog calls use with each log file of some units. The application's user may own the folder, so no link is
-// followed: it could make root publish another file.
+// followed: it could make root publish another file. The user could also replace the file between Lstat and the open.
+// O_NONBLOCK then keeps a FIFO from blocking, and SameFile rejects the replacement.
 func eachLog(files platform.FS, units []string, use func(name string, f platform.File, info fs.FileInfo)) {
 	for _, unit := range units {
 		for _, name := range logNames(unit) {
@@ -66,8 +67,9 @@ func Measure(files platform.FS, units []string) Sizes {
 	return sizes
 }
 
-// Logs returns what some units have added to their log files since these had some sizes, which may be nil. It leaves
-// out the files that were last written before a start, or long before a failure.
+// Logs returns the last lines that some units have added to their log files since an earlier Measure. Its result
+// is the parameter before, which may be nil. A file that is new or has been rotated counts as added in full. Logs
+// skips the files that were last written before the service was started, or more than errorAge before it failed.
 func Logs(files platform.FS, units []string, before Sizes, started, failed time.Time) (out Output) {
 	eachLog(files, units, func(name string, f platform.File, info fs.FileInfo) {
 		if info.ModTime().Before(started.Truncate(time.Second)) || failed.Sub(info.ModTime()) > errorAge {

@@ -20,6 +20,9 @@ import (
 // A node that loses another one cannot tell at first which of the two is cut off, so it records PresumedDown. That
 // becomes SeenDown when it sees the cluster go on. A successor is a node that takes a service over before the others
 // know of it.
+//
+// All times are in milliseconds. Spans have the time of day. An "age" is the time since the daemon's start, which no
+// step of the clock affects.
 
 // These limits are all ours.
 const (
@@ -170,7 +173,7 @@ func (r *Recorder) ObserveAll(all []Observation, quorate bool) {
 	}
 	if quorate {
 		r.sweptAt = r.age
-		r.changes += len(r.services) - len(present)
+		r.changes += len(r.services) - len(present) // Each service that is forgotten is a change to save.
 		maps.DeleteFunc(r.services, func(name string, _ *timeline) bool { return !present[name] })
 	}
 }
@@ -203,7 +206,8 @@ func (r *Recorder) Observe(o Observation) {
 	}
 	if t.record(o, r.now) {
 		r.changes++
-		t.limit(min(max(totalSpans/len(r.services), minSpans), maxSpans))
+		share := totalSpans / len(r.services)
+		t.limit(min(max(share, minSpans), maxSpans))
 	}
 	t.last = o
 	for _, id := range o.Nodes { // A node that serves is not lost.
@@ -264,7 +268,8 @@ func (r *Recorder) backdate(t *timeline, o Observation) {
 			latest = s
 		}
 	}
-	// record runs next, and confirms the presumed outage if o shows that the cluster has gone on without that node.
+	// record runs next, and confirms the presumed outage if o shows that the cluster has gone on without that node. If
+	// several are lost, the first stands for all.
 	t.last.Awaits = needed[0]
 	r.beginOutage(t, latest.since, api.PresumedDown, latest.cause)
 }
@@ -273,7 +278,8 @@ func (r *Recorder) backdate(t *timeline, o Observation) {
 // leaves earlier spans alone. There is a last span, because Observe records one before it sets t.last.
 func (r *Recorder) beginOutage(t *timeline, since int64, c api.Condition, cause string) {
 	up := &t.own.Spans[len(t.own.Spans)-1]
-	from := max(r.now-r.age+since, up.From)
+	daemonStart := r.now - r.age
+	from := max(daemonStart+since, up.From)
 	up.To = min(up.To, from)
 	t.own.Spans = append(t.own.Spans, api.Span{From: from, To: r.now, Condition: c, Cause: cause})
 	r.changes++
@@ -281,13 +287,15 @@ func (r *Recorder) beginOutage(t *timeline, since int64, c api.Condition, cause 
 
 // open returns the span that is still going on, or nil.
 func (t *timeline) open(now int64) *api.Span {
-	if n := len(t.own.Spans); n > 0 && now-t.own.Spans[n-1].To <= MaxGap.Milliseconds() {
+	n := len(t.own.Spans)
+	if n > 0 && now-t.own.Spans[n-1].To <= MaxGap.Milliseconds() {
 		return &t.own.Spans[n-1]
 	}
 	return nil
 }
 
-// record reports whether an observation has changed the spans. A span keeps its first cause.
+// record begins a new span if an observation differs from the open one, and reports whether the spans have changed. A
+// span keeps its first cause.
 func (t *timeline) record(o Observation, now int64) (changed bool) {
 	var before api.Condition
 	if open := t.open(now); open != nil {
@@ -338,7 +346,7 @@ func resolve(before, seen api.Condition) api.Condition {
 // limit drops the oldest spans, so that at most the given number is left. Their time becomes unknown, whether the
 // service was up or down.
 func (t *timeline) limit(most int) {
-	for _, o := range []*api.Observations{&t.own, &t.earlier} {
+	for _, o := range []*api.Observations{&t.own, &t.earlier} { // The newer spans get the room first.
 		o.Spans = o.Spans[max(0, len(o.Spans)-most):]
 		most -= len(o.Spans)
 	}

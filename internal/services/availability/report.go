@@ -11,6 +11,9 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
+// This file combines what the nodes have seen of a service into one report. Each node has recorded spans: intervals,
+// in Unix milliseconds, during which it saw the service in one condition.
+
 // State is what the clients of a service have met.
 type State string
 
@@ -24,7 +27,9 @@ const (
 )
 
 // precedence lists the conditions, the weakest first. Where nodes have seen different conditions at the same time, the
-// strongest one counts.
+// strongest one counts. PresumedDown is the weakest, because it comes from a node that may itself be cut off. The
+// strongest come from the successor, the node that takes the service over: it has started the service before the
+// others know that.
 var precedence = []api.Condition{
 	api.PresumedDown, api.SeenUnchecked, api.SeenUp, api.SeenStopped, api.SeenDown,
 	api.UncheckedOnSuccessor, api.UpOnSuccessor,
@@ -86,18 +91,20 @@ func Combine(asked, answered time.Time, nodes []api.Observations) Report {
 	var spans []api.Span
 	var latest int64
 	for _, o := range nodes {
-		if max(to-o.Now, o.Now-answered.UnixMilli()) > clockTolerance.Milliseconds() {
+		clockError := max(to-o.Now, o.Now-answered.UnixMilli())
+		if clockError > clockTolerance.Milliseconds() {
+			// The node is assumed to have answered halfway between asked and answered.
 			by := (to+answered.UnixMilli())/2 - o.Now
 			shift(&o, by)
 			o.Now += by
 		}
-		if o.AddedAt <= o.Now {
+		if o.AddedAt <= o.Now { // A time in the future is ignored. One that is unknown is 0, and has no effect.
 			from = max(from, o.AddedAt)
 		}
 		spans = append(spans, o.Spans...)
 		latest = max(latest, o.Now)
 	}
-	if latest != 0 {
+	if latest != 0 { // The report ends no later than the newest observation.
 		to = min(to, latest)
 	}
 	from = min(from, to)
@@ -131,7 +138,7 @@ func overlay(spans []api.Span, from, to int64) []api.Span {
 		pieces[i] = api.Span{From: cuts[i], To: cuts[i+1], Cause: unobserved}
 	}
 	for _, s := range spans {
-		rank := 1 + slices.Index(precedence, s.Condition)
+		rank := 1 + slices.Index(precedence, s.Condition) // Rank 0 is left for the pieces without a span.
 		for i, _ := slices.BinarySearch(cuts, clip(s.From)); cuts[i] < clip(s.To); i++ {
 			if rank > ranks[i] {
 				ranks[i], pieces[i].Condition, pieces[i].Cause = rank, s.Condition, s.Cause
@@ -141,7 +148,8 @@ func overlay(spans []api.Span, from, to int64) []api.Span {
 	return pieces
 }
 
-// add appends a piece of time. An outage or a stop goes on whatever its later causes are.
+// add appends a piece of time to Periods, unless the service was up. A piece that continues the last period extends
+// it, and the first cause stays. Only unknown time is split where its cause changes.
 func (r *Report) add(s api.Span) {
 	p := Period{
 		From: time.UnixMilli(s.From).UTC(), To: time.UnixMilli(s.To).UTC(), State: stateOf(s.Condition),
@@ -166,6 +174,7 @@ func (r *Report) add(s api.Span) {
 
 // Between returns how long the service was in each state between two times.
 func (r *Report) Between(from, to time.Time) map[State]time.Duration {
+	// overlap returns how much of the time from a to b lies between from and to.
 	overlap := func(a, b time.Time) time.Duration {
 		return max(0, min(b.Sub(from), to.Sub(from))-max(a.Sub(from), 0))
 	}

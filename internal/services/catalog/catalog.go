@@ -17,7 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/services/postgres"
 )
 
-// Kinds returns the agents, sorted by the names of their programs.
+// Kinds returns the agents, sorted by the names of their programs, which are TYPE.sh. That is not the order of the
+// types: postgres-8.sh comes before postgres.sh.
 func Kinds() []agents.Kind {
 	all := append(slices.Clone(kinds),
 		agents.Kind{Type: "postgres", Summary: "a replicated PostgreSQL server", New: postgres.Agent})
@@ -25,8 +26,9 @@ func Kinds() []agents.Kind {
 	return all
 }
 
-// kinds are the agents that Examine and MayProvide know, which is all but postgres. They are static data, so nothing
-// runs when a process starts.
+// kinds are all agents but postgres, which the preflight check treats like an agent that is not built in (see
+// IsBuiltIn). New makes an agent only when it is needed, so the table costs nothing at the start of a process. Examine
+// is nil if the preflight has no check of its own for the type.
 var kinds = []agents.Kind{
 	{Type: "apache", Summary: "an Apache HTTP server",
 		New: func(m agents.Machine) *agents.Agent { return servers.Apache(m.Kill, m.Client) }},

@@ -23,37 +23,42 @@ func MayProvide(kind string) bool {
 	return !IsBuiltIn(kind) || resource.TraitsOf(kind).MayProvide
 }
 
-// IsBuiltIn reports whether this program has the agent for a type of resource. It is false for postgres, which the
-// list kinds leaves out.
+// IsBuiltIn reports whether kinds, the table of this program's agents, has a type of resource. That table leaves out
+// postgres, whose agent is checked like an external one: its file must be installed.
 func IsBuiltIn(kind string) bool {
 	return slices.ContainsFunc(kinds, func(k agents.Kind) bool { return k.Type == kind })
 }
 
 // Examine returns why the resource could not start on this node, or would take an address or disk that is in use. For
-// a file system it also returns the UUID, which must be the same on all nodes.
+// a file system it also returns the UUID, which must be the same on all nodes. A type without a check of its own
+// passes.
 func Examine(
 	ctx context.Context, n agents.PreflightResource, env platform.Env, m agents.Machine,
 ) (uuid string, err error) {
 	i := slices.IndexFunc(kinds, func(k agents.Kind) bool { return k.Type == n.Type })
-	hasDisk := resource.TraitsOf(n.Type).SharedDisk
-	if i < 0 || n.Type == "service" {
+	if i < 0 || n.Type == "service" { // A service only groups its resources, which are examined one by one.
 		return "", nil
 	}
-	diskComesLater := n.LateDisks && hasDisk
+	// A disk or an interface cannot be examined if a resource that starts earlier may be the one to provide it.
+	diskComesLater := n.LateDisks && resource.TraitsOf(n.Type).SharedDisk
 	networkComesLater := n.LateNetworks && n.Type == "ip"
 	if diskComesLater || networkComesLater {
 		return "", nil
 	}
-	c, err := kinds[i].New(m).NewCallFor(env, "validate-all", 0, n.Name, n.Params)
+	// The call is never run. It only gives the checks the resource's parameters, as its agent would see them.
+	const depth = 0
+	c, err := kinds[i].New(m).NewCallFor(env, "validate-all", depth, n.Name, n.Params)
 	if err != nil {
 		return "", err
 	}
-	c.Log = func(slog.Level, string) {}
+	c.Log = func(slog.Level, string) {} // The agent's messages are dropped; nil would mean its usual log.
 	if kinds[i].Examine == nil {
 		return "", nil
 	}
 	return kinds[i].Examine(ctx, agents.Examination{Resource: n, Call: c, Env: env, Machine: m})
 }
+
+// The following functions adapt the checks of the agents to the field Examine in kinds. Only a mount has a UUID.
 
 func examineAddress(ctx context.Context, x agents.Examination) (string, error) {
 	return "", network.ExamineAddress(ctx, x.Resource, x.Call, x.Machine)

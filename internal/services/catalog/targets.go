@@ -53,16 +53,19 @@ func runningProcesses(ctx context.Context, m agents.Machine, c *agents.Call) (pi
 		}
 	} else {
 		pids = c.PIDs(func(pid int) bool {
-			mine, _ := c.OwnsProcess(pid)
+			mine, _ := c.OwnsProcess(pid) // The second result only says whether the answer is certain.
 			return mine && !c.InContainer(pid)
 		})
 	}
 	slices.Sort(pids)
+	// A drill must never kill init (1), a process group (0 and below), or a daemon that the node needs.
 	return slices.DeleteFunc(pids, func(pid int) bool {
 		return pid < 2 || !agents.Alive(c, pid) || c.IsVital(pid)
 	}), nil
 }
 
+// findAddress returns the places where this machine's interfaces have an address, and the network to remove it from.
+// With an error, it finds none.
 func findAddress(m agents.Machine, a netip.Addr) (agents.Net, []platform.LinkAddr, error) {
 	n, err := m.Net()
 	if err != nil {
@@ -76,13 +79,14 @@ func findAddress(m agents.Machine, a netip.Addr) (agents.Net, []platform.LinkAdd
 	return n, slices.DeleteFunc(slices.Clone(state.Addrs), other), nil
 }
 
-// KillTargets kills the processes. If there are none, it takes the addresses away.
+// KillTargets kills the processes, and succeeds if it has killed at least one: the others may have ended with their
+// parent. Only if there are no processes does it remove the addresses.
 func KillTargets(m agents.Machine, t api.KillTargets) error {
 	var failures []error
 	killed := false
 	for _, pids := range t.Processes {
 		for _, pid := range pids {
-			err := m.Kill(pid, agents.SIGKILL) // It may have ended with its parent.
+			err := m.Kill(pid, agents.SIGKILL)
 			killed = killed || err == nil
 			failures = append(failures, err)
 		}
@@ -90,7 +94,7 @@ func KillTargets(m agents.Machine, t api.KillTargets) error {
 	if killed {
 		return nil
 	}
-	if len(failures) > 0 {
+	if len(failures) > 0 { // Each kill has failed, so no entry is nil.
 		return failures[0]
 	}
 	if len(t.Addresses) == 0 {

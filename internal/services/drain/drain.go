@@ -58,12 +58,13 @@ func (d Drainer) sayf(format string, args ...any) {
 // poll yields the time since the beginning of a wait, once for each look, until Limit or the end of ctx.
 func (d Drainer) poll(ctx context.Context) iter.Seq[time.Duration] {
 	return func(yield func(time.Duration) bool) {
-		var began time.Duration
+		// PollPaced calls pause after each look, so now-lookBegan is the time that the look has taken.
+		var lookBegan time.Duration
 		pause := func(now time.Duration) time.Duration {
-			return min(max(pausePerLook*(now-began), lookPause), tellPause)
+			return min(max(pausePerLook*(now-lookBegan), lookPause), tellPause)
 		}
-		for began = range platform.PollPaced(ctx, d.Clock, pause, d.Limit) {
-			if !yield(began) {
+		for lookBegan = range platform.PollPaced(ctx, d.Clock, pause, d.Limit) {
+			if !yield(lookBegan) {
 				return
 			}
 		}
@@ -78,7 +79,7 @@ func (d Drainer) SetStandby(ctx context.Context, n *api.Node, s api.Standby) (un
 	refusal, refused := errors.AsType[*unixhttp.Error](err)
 	badRequest := refused && refusal.Status == http.StatusBadRequest
 	switch {
-	case s.Temporary && badRequest:
+	case s.Temporary && badRequest: // That is how rgmanager refuses a request that an old member does not know.
 		return "", ErrOldRelease
 	case err != nil:
 		return "", fmt.Errorf("tell rgmanager: %w", err)
@@ -95,7 +96,7 @@ func (d Drainer) SetStandby(ctx context.Context, n *api.Node, s api.Standby) (un
 	return a.Unsaved, nil
 }
 
-// Result is how a drain has left its node. It counts also beside an error.
+// Result is how a drain has left its node. It is valid even if Drain returns an error.
 type Result struct {
 	// Standby says that the node is on standby now, and Canceled that it was, until the drain has ended that.
 	Standby, Canceled bool
@@ -121,17 +122,17 @@ func (d Drainer) Drain(ctx context.Context, n *api.Node, temporary bool) (r Resu
 		return r, err
 	}
 	r.Standby = true
-	b := &retreat{Drainer: d, ctx: context.WithoutCancel(ctx), node: n, moves: planned(n.Name, plan), result: &r}
-	st, err := d.await(ctx, b.moves, d.Daemons.Status, b.begin)
+	back := &retreat{Drainer: d, ctx: context.WithoutCancel(ctx), node: n, moves: planned(n.Name, plan), result: &r}
+	st, err := d.await(ctx, back.moves, d.Daemons.Status, back.begin)
 	if err != nil && temporary {
-		b.endStandby()
+		back.endStandby()
 	}
 	if st != nil {
 		r.Left = slices.DeleteFunc(slices.Clone(st.Services), func(s api.Service) bool {
 			return s.Owner != n.ID && !s.FailedOn(n.ID)
 		})
 	}
-	err = b.finish(err)
+	err = back.finish(err)
 	return r, err
 }
 
@@ -143,79 +144,82 @@ type retreat struct {
 	node   *api.Node
 	moves  *Moves
 	result *Result
-	// stuck says why the standby could not be ended.
+	// stuck says why the standby could not be ended. While it is set, no further service moves back to the node.
 	stuck error
 
-	// ways are the services that go back. outcomes[i] gets the result of ways[i].
+	// ways are the services that go back. Each has one node in Nodes: the one on which it ran before the drain. Its
+	// why is its verdict, which is no failure if it only goes back for the sake of another service. outcomes[i] gets
+	// the result of ways[i].
 	ways     []wayBack
 	outcomes []chan error
 }
 
 // endStandby ends the standby if this drain has begun it, and reports whether the drain has ended it, now or before.
 // After an error, which it keeps in stuck, it does not try again.
-func (b *retreat) endStandby() bool {
-	r := b.result
-	ownStandby := r.Standby && !b.node.Standby // One that was in force before the drain is somebody else's.
-	if ownStandby && b.stuck == nil {
-		r.Unsaved, b.stuck = b.SetStandby(b.ctx, b.node, api.Standby{})
-		r.Standby, r.Canceled = b.stuck != nil, b.stuck == nil
+func (rt *retreat) endStandby() bool {
+	r := rt.result
+	ownStandby := r.Standby && !rt.node.Standby // One that was in force before the drain is somebody else's.
+	if ownStandby && rt.stuck == nil {
+		r.Unsaved, rt.stuck = rt.SetStandby(rt.ctx, rt.node, api.Standby{})
+		r.Standby, r.Canceled = rt.stuck != nil, rt.stuck == nil
 	}
-	return b.result.Canceled
+	return rt.result.Canceled
 }
 
 // begin sends the services back that have failed at the last look. A service that came from the drained node moves at
 // once, in the background. One from another node has failed because it needs the drained services, so finish moves it
 // after those. Nothing goes back to a node that was on standby before the drain.
-func (b *retreat) begin(st *api.Status) {
-	if b.node.Standby {
+func (rt *retreat) begin(st *api.Status) {
+	if rt.node.Standby {
 		return
 	}
-	ways := b.moves.takeReturns(st)
-	if ways != nil && b.endStandby() {
-		b.moves.cancel()
+	ways := rt.moves.takeReturns(st)
+	if ways != nil && rt.endStandby() {
+		rt.moves.cancel() // The other services no longer have to leave.
 	}
 	for _, way := range ways {
 		done := make(chan error, 1)
-		b.ways, b.outcomes = append(b.ways, way), append(b.outcomes, done)
-		if way.Nodes[0] == b.node.Name && b.stuck == nil {
-			go func() { done <- b.MoveBack(b.ctx, way.Return) }()
+		rt.ways, rt.outcomes = append(rt.ways, way), append(rt.outcomes, done)
+		if way.Nodes[0] == rt.node.Name && rt.stuck == nil {
+			go func() { done <- rt.MoveBack(rt.ctx, way.Return) }()
 		} else {
-			done <- b.stuck
+			done <- rt.stuck
 		}
 	}
 }
 
-// finish waits for the ways back, and returns one error about them and about the other moves.
-func (b *retreat) finish(others error) error {
-	results := make([]error, len(b.ways))
-	for i, done := range b.outcomes {
+// finish waits for the ways back, and moves the services that begin has left to it. It returns one error about all of
+// them and about others, which is the error of the remaining moves, or nil.
+func (rt *retreat) finish(others error) error {
+	results := make([]error, len(rt.ways))
+	for i, done := range rt.outcomes {
 		results[i] = <-done
 	}
 	var texts []string
-	for i, way := range b.ways {
+	for i, way := range rt.ways {
 		switch {
-		case b.stuck != nil && way.why.Failed():
+		case rt.stuck != nil && way.why.Failed():
 			texts = append(texts, way.why.String())
-		case way.Nodes[0] != b.node.Name: // This service needs the drained ones, which are back now.
-			texts = append(texts, way.why.String()+"; the services of "+b.node.Name+" were moved back")
-			if err := b.MoveBack(b.ctx, way.Return); err != nil {
+		case way.Nodes[0] != rt.node.Name: // This service needs the drained ones, which are back now.
+			texts = append(texts, way.why.String()+"; the services of "+rt.node.Name+" were moved back")
+			if err := rt.MoveBack(rt.ctx, way.Return); err != nil {
 				texts[len(texts)-1] += ", but " + err.Error()
 			}
 		case way.why.Failed():
 			texts = append(texts, way.why.String()+"; "+Outcome(results[i]))
-		case results[i] != nil && b.stuck == nil:
+		case results[i] != nil && rt.stuck == nil:
 			name := strings.TrimPrefix(way.Service, "service:")
 			texts = append(texts, "moving "+name+" back failed: "+results[i].Error())
 		}
 	}
-	if texts == nil && b.stuck == nil {
+	if texts == nil && rt.stuck == nil {
 		return others
 	}
 	if others != nil {
 		texts = append(texts, others.Error())
 	}
-	if b.stuck != nil {
-		return fmt.Errorf("%s; end the standby: %w", phrase.Clauses(texts), b.stuck)
+	if rt.stuck != nil {
+		return fmt.Errorf("%s; end the standby: %w", phrase.Clauses(texts), rt.stuck)
 	}
 	return errors.New(phrase.Clauses(texts))
 }
@@ -232,28 +236,29 @@ func (d Drainer) await(
 	ctx context.Context, m *Moves, look func(context.Context) (*api.Status, error), seen func(*api.Status),
 ) (last *api.Status, _ error) {
 	var failed []verify.Verdict
-	waits, told, toldAt := "", "", time.Duration(0)
+	// waitingFor is "" once all moves are decided. told is its last value that went to Progress.
+	waitingFor, told, toldAt := "", "", time.Duration(0)
 	for waited := range d.poll(ctx) {
 		st, err := look(ctx)
 		if err != nil {
-			waits = fmt.Sprintf("it is unknown where the services are running: %v", err)
+			waitingFor = fmt.Sprintf("it is unknown where the services are running: %v", err)
 			continue
 		}
 		var pending []verify.Verdict
-		last, waits = st, ""
+		last, waitingFor = st, ""
 		m.Look(d.Clock.Now(), st)
 		seen(st)
 		pending, failed = m.Verdicts()
 		if pending == nil {
 			break
 		}
-		waits = pending[0].String()
-		if waits != told && waited-toldAt >= tellPause {
-			told, toldAt = waits, waited
-			d.sayf("Waiting: %s.", waits)
+		waitingFor = pending[0].String()
+		if waitingFor != told && waited-toldAt >= tellPause {
+			told, toldAt = waitingFor, waited
+			d.sayf("Waiting: %s.", waitingFor)
 		}
 	}
-	undecided := waits != "" || last == nil
+	undecided := waitingFor != "" || last == nil
 	switch {
 	case failed != nil:
 		var texts []string
@@ -263,8 +268,8 @@ func (d Drainer) await(
 		return last, fmt.Errorf(`%s; "haobox why %s" has details`, phrase.Clauses(texts), failed[0].Name)
 	case ctx.Err() != nil && undecided:
 		return last, fmt.Errorf("the wait for the services was interrupted: %w", ctx.Err())
-	case waits != "":
-		return last, fmt.Errorf(`after %v, %s; see "haobox status"`, phrase.Duration(d.Limit), waits)
+	case waitingFor != "":
+		return last, fmt.Errorf(`after %v, %s; see "haobox status"`, phrase.Duration(d.Limit), waitingFor)
 	}
 	return last, nil
 }
@@ -297,11 +302,11 @@ func (d Drainer) MoveBack(ctx context.Context, r Return) error {
 		if s == nil {
 			return errors.New("it has been removed")
 		}
-		v := watch.Judge(d.Clock.Now(), st, verify.Subject{Service: s, Terms: r.Terms})[0]
+		v := watch.Judge(d.Clock.Now(), st, verify.Subject{Service: s, Terms: r.Terms})[0] // one per subject
 		what = v.Text
-		back := slices.Contains(r.Nodes, s.OwnerName)
-		upElsewhere := s.Up() && !back
-		upAgain := s.Up() && back
+		isBack := slices.Contains(r.Nodes, s.OwnerName)
+		upElsewhere := s.Up() && !isBack
+		upAgain := s.Up() && isBack
 		switch {
 		// Wait while the cluster is at work, or the service has yet to prove itself. A service that is up on the wrong
 		// node does not have to prove itself before it is moved.
@@ -317,6 +322,7 @@ func (d Drainer) MoveBack(ctx context.Context, r Return) error {
 			}
 			return errors.New("it is running on " + s.OwnerName + " again")
 		}
+		// The service is up on the wrong node. Try the next one, or the same one again if the service was only busy.
 		refusal = d.requestMove(ctx, st, s, untried[0], r.NoMigration)
 		if !errors.Is(refusal, errBusy) {
 			untried = untried[1:]

@@ -11,7 +11,7 @@ import (
 
 // This file judges the services of a node that is being emptied. Package verify says whether each one runs and serves,
 // and checkPlace adds whether it has left the node. A look is one poll of the cluster's status. The zero Verdict is a
-// pass.
+// pass. A node is emptied either by its standby (see planned), or because it has left or was fenced (see After).
 
 // These are our choice.
 const (
@@ -25,6 +25,7 @@ const (
 
 // Moves follows the services that must leave a node, or start because of that. It reads no clock and does no I/O.
 type Moves struct {
+	// from is the node that is being emptied.
 	from string
 	// gone says that the node has left the cluster. A service may then start on it again, because it has come back.
 	gone  bool
@@ -36,6 +37,7 @@ type Moves struct {
 
 // move is one service of Moves.
 type move struct {
+	// before is its status from before the node was emptied.
 	before api.Service
 	// stops says that it only has to leave the node: it is an instance of a clone, was down already, or is to stop.
 	stops bool
@@ -90,13 +92,14 @@ func (m *Moves) Look(now time.Time, st *api.Status) {
 		if s == nil {
 			continue
 		}
+		// Failures.Disabled says that the recovery policy has disabled it, and not a person.
 		stoppedByPerson := s.State == api.ServiceDisabled && !s.Failures.Disabled
 		if !stoppedByPerson {
 			subjects = append(subjects, verify.Subject{Service: s, Terms: x.terms(s)})
 			judged = append(judged, x)
 		}
 	}
-	for i, v := range m.watch.Judge(now, st, subjects...) {
+	for i, v := range m.watch.Judge(now, st, subjects...) { // The verdicts are in the order of subjects.
 		judged[i].verdict = m.checkPlace(now, judged[i], subjects[i], v)
 	}
 }
@@ -113,12 +116,14 @@ func (m *Moves) Verdicts() (pending, failed []verify.Verdict) {
 	return pending, failed
 }
 
-func (x *move) terms(now *api.Service) verify.Terms {
+// terms returns what verify demands of the service, given its current status: it must be no worse than before.
+func (x *move) terms(current *api.Service) verify.Terms {
 	t := verify.Since(&x.before)
-	// rgmanager cannot bring a failing service back to a node on standby, so repeated failures must end the wait.
+	// rgmanager cannot bring a failing service back to a node on standby, so repeated failures must end the wait,
+	// which is what Steady does. A service that was failing before is exempt.
 	t.Steady = !t.Unhealthy
 	// A service that its recovery policy has disabled will not start by itself, so it gets no time for that.
-	if !now.Failures.Disabled {
+	if !current.Failures.Disabled {
 		t.DownLimit = downLimit
 	}
 	return t
@@ -160,7 +165,7 @@ func (m *Moves) checkPlace(now time.Time, x *move, subject verify.Subject, v ver
 	return v
 }
 
-// wayBack is a service that has to go back.
+// wayBack is a service that has to go back to its previous node, because the move has failed.
 type wayBack struct {
 	Return
 	// why is its verdict. That is a pass if it only goes back for another service.
@@ -176,6 +181,7 @@ func (x *move) movable(st *api.Status) bool {
 	if s.StopFailed() || s.State == api.ServiceDisabled {
 		return false
 	}
+	// A service that has failed only because it could not leave is still running where it would go back to.
 	neverLeft := s.Up() && s.Owner == x.before.Owner && !x.left
 	return x.verdict.State != verify.Down || !neverLeft
 }

@@ -28,11 +28,11 @@ type adopter struct {
 	sequences *sequencer
 	prober    *prober
 
-	serial  uint32       // It is the attempt to join that the probes belong to.
-	round   int          // It counts the rounds.
-	pending int          // So many services are still being probed in this round.
-	found   probeResults // They are the results of this round, and nil between two rounds.
-	againAt time.Time    // It is when the next round begins.
+	serial  uint32       // the attempt to join that the probes belong to
+	round   int          // the number of the present round
+	pending int          // how many services are still being probed in this round
+	found   probeResults // the results of this round, or nil between two rounds
+	againAt time.Time    // when the next round begins
 	// leftAlone says, by service, what has kept this node from joining after the last round.
 	leftAlone map[string]string
 }
@@ -71,7 +71,9 @@ func (ad *adopter) adoptAll() bool {
 	return false
 }
 
-// beginRound has every resource checked once.
+// beginRound has every resource checked once. Each service gets a sequence: a coroutine that calls its agents one by
+// one, and never runs at the same time as the rest of the core. So found and pending need no lock. A sequence starts
+// an agent only while ad.current says that this node's state is up to date.
 func (ad *adopter) beginRound() {
 	ad.offerAttributes()
 	ad.serial, ad.pending, ad.found = ad.join.serial, 0, probeResults{}
@@ -92,7 +94,8 @@ func (ad *adopter) beginRound() {
 	}
 }
 
-// offerAttributes sets those of Options.Attributes that the cluster does not have yet.
+// offerAttributes asks the cluster to set the node attributes in Options.Attributes that it does not have yet. It
+// never overwrites a value.
 func (ad *adopter) offerAttributes() {
 	have := ad.st.Attributes.All()
 	for _, x := range ad.opt.Attributes {
@@ -106,14 +109,16 @@ func (ad *adopter) offerAttributes() {
 	}
 }
 
-// adoptService takes over what the checks have found of a service. It returns why that is left alone, or "".
+// adoptService records in l whether the probes have found it stopped, partly running or running. It returns why the
+// service cannot be adopted, or "" if it can.
 func (ad *adopter) adoptService(l *localService) string {
 	found := ad.found
+	// The inventory sorts the resources into running, stopped and unclear, whose check has failed.
 	x := ad.prober.takeInventory(found, resourcesOf(l))
 	promoted := func(n *resource.Node) bool { return ad.prober.foundOf(found, n).Exit == resource.ExitPromoted }
 	hasRole := len(ad.st.Promoters(l.clone)) > 0 // The service is an instance that another service may promote.
 	l.FoundRole(hasRole && slices.ContainsFunc(x.running, promoted))
-	l.BeginAdoption(x.running != nil || x.unclear != nil)
+	l.BeginAdoption(x.running != nil || x.unclear != nil) // It counts as partly running if any resource may run.
 	nothingMissing := x.stopped == nil && x.unclear == nil
 	if x.running != nil && nothingMissing {
 		l.FoundRunning()

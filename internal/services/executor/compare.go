@@ -22,7 +22,8 @@ func (rr *reporter) inventories() inventorydiff.Reports {
 	return all
 }
 
-// InventoryView returns what this node needs to take the inventories of some services.
+// InventoryView returns what this node needs to take the inventories of some services: the reports of the other nodes,
+// and which of the services are running here.
 func (rr *reporter) InventoryView(services []string) inventorydiff.View {
 	v := inventorydiff.View{Others: rr.inventories(), Started: map[string]bool{}}
 	delete(v.Others, rr.st.NodeName(rr.self.Node))
@@ -34,17 +35,20 @@ func (rr *reporter) InventoryView(services []string) inventorydiff.View {
 	return v
 }
 
-// addDifferences sets api.Service.Differences. Of a clone's instances, only the first gets them.
+// addDifferences sets api.Service.Differences. A clone, which runs on several nodes, is listed once for each instance,
+// and only the first one gets them.
 func (rr *reporter) addDifferences(services []api.Service) {
 	reports, done := rr.inventories(), map[string]bool{}
 	if len(reports) < 2 {
-		return
+		return // There is nothing to compare.
 	}
 	for i := range services {
-		g := &services[i]
-		name := g.ConfiguredName()
-		if top := cmp.Or(rr.conf.tree[g.Name], rr.conf.tree[name]); top != nil && !done[name] {
-			g.Differences = reports.Of(name).Remarks(top.AcceptedDifferences())
+		service := &services[i]
+		name := service.ConfiguredName() // For an instance, this is the name of its clone.
+		// definition is nil for a service that this node's cluster.conf lacks.
+		definition := cmp.Or(rr.conf.tree[service.Name], rr.conf.tree[name])
+		if definition != nil && !done[name] {
+			service.Differences = reports.Of(name).Remarks(definition.AcceptedDifferences())
 			done[name] = true
 		}
 	}

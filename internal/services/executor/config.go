@@ -7,6 +7,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// A "tree" is the resources of one service, as one version of cluster.conf has them. A "policy" is the part of
+// cluster.conf on which the cluster decides. rc.st is the replicated state, so rc.st.Policy is the policy that the
+// group of all rgmanagers has agreed on, while rc.conf is what this node uses. A job runs agents on a tree, and a
+// service without a job is idle.
+
 // reconfigurer puts a new cluster.conf into use. It is the only part that changes node.conf.
 //
 //   - A configuration is used only after the group has agreed on it, and versions only rise.
@@ -29,7 +34,8 @@ type configuration struct {
 	nextPolicy *state.Policy             // of next
 }
 
-// configure takes a new configuration.
+// configure takes a configuration that this node has read. The first one is used at once. A later one waits in
+// conf.next for adoptNextConfig, if its version is higher.
 func (rc *reconfigurer) configure(ev Config) {
 	p := state.NewPolicy(ev.Config, ev.Set)
 	switch {
@@ -49,10 +55,11 @@ func (rc *reconfigurer) configure(ev Config) {
 		for name, n := range rc.conf.tree {
 			rc.services.get(name).Configure(n)
 		}
-		for _, k := range rc.opt.Saved {
+		for _, k := range rc.opt.Saved { // These are the services that the previous rgmanager has left here.
 			rc.services.get(k.Name).Restore(k)
 		}
 	case p.Version <= rc.conf.policy.Version:
+		// Reading the active file again is no error.
 		if p.Sum != rc.conf.policy.Sum || p.Version < rc.conf.policy.Version {
 			rc.log(platform.LevelErr, "",
 				"ignoring configuration version %d: it is not newer than the active version %d",
@@ -74,6 +81,8 @@ func (rc *reconfigurer) warnDomains(p *state.Policy) {
 	}
 }
 
+// setTree fills conf.tree with the services of set. A clone (Instances is not 0) is there as this node's instance, and
+// only if its failover domain allows this node.
 func (rc *reconfigurer) setTree(set *resource.Set) {
 	rc.conf.tree = make(map[string]*resource.Node, len(set.Tree))
 	for _, n := range set.Tree {
@@ -84,8 +93,8 @@ func (rc *reconfigurer) setTree(set *resource.Set) {
 	rc.services.indexRelations(set)
 }
 
-// sendConfig proposes this node's configuration to the group if it is newer than the group's. Once it is in use here,
-// sendConfig reports that too.
+// sendConfig proposes this node's configuration to the group if it is newer than the group's, or if the group has none
+// yet, which shows as a policy without nodes. Once it is in use here, sendConfig reports that too.
 func (rc *reconfigurer) sendConfig() {
 	p := rc.conf.policy
 	if rc.conf.nextPolicy != nil {
@@ -109,7 +118,8 @@ func (rc *reconfigurer) sendConfig() {
 	}
 }
 
-// adoptNextConfig puts a new configuration into use once the cluster has agreed on it.
+// adoptNextConfig puts a new configuration into use once the cluster has agreed on it. It keeps waiting while the
+// cluster has an older version, and drops the configuration if the cluster has chosen another that is at least as new.
 func (rc *reconfigurer) adoptNextConfig() {
 	if rc.conf.next == nil {
 		return
@@ -130,11 +140,12 @@ func (rc *reconfigurer) adoptNextConfig() {
 }
 
 // activateNextConfig puts the next configuration into use, and waits for no job. Each service
-// keeps its old tree until it is idle: see refreshTree and beginUpdate.
+// keeps its old tree until it is idle. Then refreshTree replaces the tree of a stopped service, and beginUpdate that
+// of a started one. So the stops and starts that the log lines announce happen in later steps.
 func (rc *reconfigurer) activateNextConfig() {
 	now := rc.conf.next
 	rc.log(platform.LevelInfo, "", "Stopping changed resources.")
-	resource.Inherit(rc.conf.current.Set, now.Set)
+	resource.Inherit(rc.conf.current.Set, now.Set) // Resources that need no restart count as the same running ones.
 	rc.conf.current, rc.conf.policy = now, rc.conf.nextPolicy
 	rc.conf.next, rc.conf.nextPolicy = nil, nil
 	known := make(map[string]bool, len(rc.services.locals))
@@ -143,7 +154,7 @@ func (rc *reconfigurer) activateNextConfig() {
 	}
 	rc.setTree(now.Set)
 	rc.services.noteFormerHolders()
-	rc.agenda.all = true
+	rc.agenda.all = true // The worker must look at every service in this step.
 	rc.log(platform.LevelInfo, "", "Restarting changed resources.")
 	for _, l := range rc.services.all() {
 		rc.refreshTree(l)
@@ -163,8 +174,9 @@ func (rc *reconfigurer) activateNextConfig() {
 	rc.log(platform.LevelInfo, "", "Starting changed resources.")
 }
 
-// initAdded stops a new service once, before this node starts it. That must not hit a
-// resource that another service still runs.
+// initAdded stops a new service once, so that none of its resources is left active on this node. It skips the stop for
+// a guest that may keep running when it is added (KeepOnAdd), and if one of the resources has come from another
+// service that may still run it (its former holder).
 func (rc *reconfigurer) initAdded(name string, n *resource.Node) {
 	l, skip := rc.services.get(name), n.KeepOnAdd()
 	l.Configure(n)
@@ -178,7 +190,7 @@ func (rc *reconfigurer) initAdded(name string, n *resource.Node) {
 	rc.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
 }
 
-// refreshTree gives an idle service the newest tree, unless it may be running.
+// refreshTree offers an idle service the newest tree. Configure ignores that while the service may be running.
 func (rc *reconfigurer) refreshTree(l *localService) {
 	if l.job != nil {
 		return
@@ -186,19 +198,20 @@ func (rc *reconfigurer) refreshTree(l *localService) {
 	if n := rc.conf.tree[l.Name()]; n != nil {
 		l.Configure(n)
 	} else if l.Tree() != nil && l.Tree().KeepOnDelete() {
-		// For any other service that has left the configuration, the state asks its owner for a stop.
+		// Only such a guest keeps running when it leaves the configuration. The state has any other service stopped.
 		rc.abandonRemovedGuest(l)
 	}
 }
 
-// beginUpdate begins to take a started and idle service to the tree n.
+// beginUpdate begins to take a started and idle service to the tree n. A CondStop stops the resources that DeltaNode
+// marks as changed, and updateDone then starts their new versions with a CondStart.
 func (rc *reconfigurer) beginUpdate(l *localService, n *resource.Node) {
 	if l.HasReport() {
 		return // A service has one report at a time, and the update may need one.
 	}
 	switch {
 	case !n.Continues(l.Tree()):
-		// The whole service must be restarted.
+		// The top resource itself has changed, so the whole service must be restarted. The report asks for that.
 		l.QueueReport(state.ReportMsg{Kind: state.ReportChanged, Epoch: l.Epoch(), OK: true})
 		rc.agenda.touch(l)
 	default:
@@ -214,8 +227,8 @@ func (rc *reconfigurer) beginUpdate(l *localService, n *resource.Node) {
 	}
 }
 
-// updateDone starts the changed resources once their old versions have stopped. If one
-// of those does not stop, the old tree stays: the stop of the service must try it again.
+// updateDone is called after each of the two jobs of an update. It starts the changed resources once their old
+// versions have stopped. If one of those does not stop, the old tree stays: the stop of the service must try it again.
 func (rc *reconfigurer) updateDone(j *job, ok bool) {
 	switch l := j.service; {
 	case !ok:
@@ -225,7 +238,8 @@ func (rc *reconfigurer) updateDone(j *job, ok bool) {
 		l.CommitUpdate()
 		rc.jobs.begin(l, resource.CondStart, forUpdate, record.NoTask, "")
 	case l.clone != "" && l.synchronous().Synchronous():
-		rc.services.check(Check{Service: l.Name()}) // its Health tells whether new settings are in force
+		// An instance of a replicated database is checked at once, which shows whether its new settings are in force.
+		rc.services.check(Check{Service: l.Name()})
 	}
 }
 

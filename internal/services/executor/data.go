@@ -17,6 +17,9 @@ import (
 // The "pair" is the saved record that names the primary and its synchronous standby. A "rebuild" replaces the data of
 // an instance with a copy of the primary's, when an administrator asks for that. In this file, r is the record of the
 // service that promotes the database, and own that of the local instance. All limits are our choice.
+//
+// The owner of r is the node that has the role of the primary, or 0 if none has. l is the local instance, l.clone is
+// the name of its clone, and rp.disk holds the settings that are saved on this node's disk.
 
 const (
 	// followEvery is how often a standby that the primary does not list tries again. Without a primary, it is how
@@ -29,7 +32,8 @@ const (
 	ReadLimit = 30 * time.Second
 )
 
-// standby is the state of a synchronous instance that is not promoted. Each start, promotion and demotion resets it.
+// standby is the state of a synchronous instance that is not promoted. localService embeds it. Each start, promotion
+// and demotion resets it.
 type standby struct {
 	following     string    // the primary of the last follow, or ""
 	followedAt    time.Time // when that ended; zero before the first one
@@ -71,7 +75,7 @@ func (rp *replicator) sendPosition(l *localService, r, own *state.Record) {
 	if !hasPosition && !unreadable {
 		return
 	}
-	if !report.Equal(own.Data) {
+	if !report.Equal(own.Data) { // own.Data is the last report that the replicated state has.
 		rp.broadcast(state.PositionMsg{Service: l.clone, PositionReport: report})
 	}
 }
@@ -94,7 +98,7 @@ func (rp *replicator) rollBack(l *localService, r *state.Record) {
 		rp.log(platform.LevelWarning, r.Name,
 			"The promotion of %s has failed, and has changed no data; %s goes back to %s",
 			l.Name(), r.Name, node)
-		old.Counter = pair.Counter
+		old.Counter = pair.Counter // Next counts on from here, so that the restored pair replaces the present one.
 		l.rollback = nil
 		rp.disk.savePair(old.Next(rp.clusterNow(), node, ""))
 	}
@@ -110,8 +114,8 @@ func (rp *replicator) expireOwedFollow(l *localService, r *state.Record) {
 	}
 }
 
-// mayFollow reports whether the cluster may make a standby follow the primary. It may not during a refresh, or while
-// the instance is frozen or in maintenance mode.
+// mayFollow reports whether the cluster may make a standby follow the primary. It may not while the nodes probe
+// for the service (a refresh), or while the instance is frozen or in maintenance mode.
 //
 // There is one exception. A switchover that is under way when maintenance mode begins may finish (r.Finishing), and
 // each standby then still has to follow the new primary once. owesFollow records that.
@@ -128,7 +132,7 @@ func (rp *replicator) mayFollow(l *localService, r, own *state.Record) bool {
 // driveStandby takes the next step of an instance that is not promoted. It makes the instance follow the present
 // primary. If there is none, the same action of the agent stops the replication and reads the instance's position.
 func (rp *replicator) driveStandby(l *localService, r *state.Record) {
-	node := l.Name()[len(l.clone)+1:]
+	node := l.Name()[len(l.clone)+1:] // An instance is named CLONE@NODE, so this is the name of this node.
 	primary, _ := rp.services.otherPrimary(l.clone)
 	if primary == "" && r.Owner != 0 {
 		return // A node has been given the role, but is not known to be a working primary.
@@ -176,7 +180,7 @@ func (rp *replicator) beginFollow(l *localService, primary string, facts *resour
 		if primary == "" {
 			l.notePosition(end.Report.Position)
 		}
-		if end.failed() && l.Started() {
+		if end.failed() && l.Started() { // CodeGiveUp says that a restart would not help.
 			rp.reports.failInstance(l, end.Reason, state.CodeGiveUp)
 		}
 	})

@@ -27,13 +27,14 @@ func (h *receiptTimes) upTo(serial uint64, now time.Time) {
 }
 
 // of returns the value for Decision.ReceivedAt. It is 0 if this process has no time for the decision, or if that time
-// is more than a second away from the second in which the decision was made. offset is link.clockOffset.
+// is more than a second away from the second in which the decision was made. offset is by how many seconds this node's
+// clock is ahead of the cluster's, in which d.At is given.
 func (h *receiptTimes) of(d state.Decision, offset int64) int64 {
 	if d.Serial < h.first || d.Serial-h.first >= uint64(len(h.at)) {
 		return 0
 	}
 	ms := h.at[d.Serial-h.first]
-	if off := ms - 1000*(d.At+offset); off < -1000 || off >= 2000 { // At was cut to a second
+	if off := ms - 1000*(d.At+offset); off < -1000 || off >= 2000 { // The decision lies in the 1000 ms from d.At.
 		return 0
 	}
 	return ms
@@ -49,7 +50,8 @@ type Cursor struct {
 // meanwhile, it returns all decisions.
 func (rr *reporter) Since(m Cursor) ([]state.Decision, Cursor) {
 	all := rr.st.RecentDecisions()
-	if m.st == rr.st {
+	if m.st == rr.st { // A snapshot brings a new State, so the same pointer means that the serial numbers compare.
+		// Keep as many of the last decisions as were made since the cursor, or all if older ones have been dropped.
 		all = all[len(all)-int(min(rr.st.LastDecision-m.serial, uint64(len(all)))):]
 	}
 	return rr.withReceiptTimes(all), Cursor{rr.st, rr.st.LastDecision}

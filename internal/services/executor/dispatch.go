@@ -14,7 +14,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file hands messages, events of the engine and the results of jobs to the parts that they concern.
+// This file hands messages, events of the engine and the results of jobs to the parts of Core that they concern, such
+// as c.worker and c.successors. The "group" consists of the rgmanagers of all nodes. Each of them applies the same
+// messages in the same order to its copy of the replicated state, c.st, and so also gets its own messages back.
+// c.inFlight has the subjects of those that are still on their way, which keeps them from being sent twice. Setting
+// c.agenda.all makes the present step look at every service.
 
 // replicaAdapter lets cluster.Replica drive a Core, without adding the methods for that to those of Core.
 type replicaAdapter struct{ c *Core }
@@ -28,7 +32,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 		c.logBadMessage(from, err)
 		return
 	}
-	c.followStamp()
+	c.followStamp() // The cluster time follows the time in the message.
 	effects := c.st.TakeEffects()
 	// Clock messages and heartbeats arrive all the time. Unless one has affected a service, it skips the steps below.
 	if msg == (state.ClockMsg{}) && effects.NoneAffected {
@@ -38,10 +42,10 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	if beat, ok := msg.(state.HeartbeatMsg); ok {
 		c.leases.takeHeartbeat(from, beat)
 		if effects.NoneAffected {
-			return // a cluster at rest must not look at every service
+			return // A cluster at rest must not look at every service.
 		}
 	}
-	c.compareSoon()
+	c.compareSoon() // The state may have changed, so the members should compare their checksums.
 	c.inspector.noteHandover(from, msg, effects.Changes)
 	c.takeEffects(effects)
 	switch msg := msg.(type) {
@@ -62,7 +66,8 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 
 func (m replicaAdapter) Snapshot() []byte { return m.c.st.SnapshotAt(m.c.clusterNow()) }
 
-// Restore goes on with the state of another member. If that cannot be decoded, this process leaves the group.
+// Restore replaces the state with a snapshot of another member's. replaced is as for replaceState. If the snapshot
+// cannot be decoded, Restore sets group.refused, which makes this process leave the group.
 func (m replicaAdapter) Restore(b []byte, replaced bool) {
 	c := m.c
 	st, err := state.Restore(b, c.opt.Newest)
@@ -100,6 +105,7 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 	c.checks.forgetAll()
 	c.group.knowsServices = false
 	old := c.st
+	// receipts has the times at which this process has received decisions. It begins with the next one.
 	c.st, c.receipts = st, receiptTimes{first: st.LastDecision + 1}
 	for _, r := range st.OrderedRecords() {
 		was := record.Service{}
@@ -111,8 +117,7 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 		}
 	}
 	if replaced || c.join.phase == phaseReady {
-		// This node was cut off from the cluster: what it runs is its own only
-		// if the state says so.
+		// Joining again decides which of the services that run here this node may keep.
 		if c.join.initialized && replaced {
 			c.log(platform.LevelWarning, "",
 				"This node was cut off from the cluster; checking which services it may keep")
@@ -127,7 +132,8 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 	c.disk.save()
 }
 
-// Changed takes a new view, which lists the members of the group.
+// Changed takes a new view, which lists the members of the group. If this process has asked to leave, the view without
+// it confirms that, and the process exits.
 func (m replicaAdapter) Changed(v cluster.View, current bool) {
 	m.c.engine.view = v
 	m.c.agenda.all = true
@@ -184,6 +190,7 @@ func (m replicaAdapter) Agreed(a cluster.Agreement) {
 	c.st = c.st.WithVersion(c.group.agreed.Version)
 }
 
+// Sum returns the checksum by which the members compare their states.
 func (m replicaAdapter) Sum() uint64 { return m.c.st.Checksum() }
 
 // Differed logs that the checksums of some members differ from those of the others.
@@ -220,14 +227,14 @@ func (c *Core) returned(m state.Message) {
 
 // takeEffects turns what a message has left to do into actions.
 func (c *Core) takeEffects(e state.Effects) {
-	if c.owns(e.ToFence) {
+	if c.owns(e.ToFence) { // A service here has failed, and its recovery is to have this node fenced.
 		c.stopper.requestFencing(e.ToFence)
 	}
 	if e.SettingsChanged {
-		c.disk.save() // before any reply
+		c.disk.save() // A client must not get its reply before the setting is saved.
 	}
 	for _, n := range e.Logs {
-		if n.Node == 0 || n.Node == c.self.Node {
+		if n.Node == 0 || n.Node == c.self.Node { // Node says who logs the line, and 0 means everybody.
 			c.logNode(n.About, n.Level, n.Service, n.Text)
 		}
 	}
@@ -238,7 +245,7 @@ func (c *Core) takeEffects(e state.Effects) {
 		}
 	}
 	for _, x := range e.Changes {
-		if l := c.services.locals[x.Old.Name]; l != nil && x.New.Name == "" {
+		if l := c.services.locals[x.Old.Name]; l != nil && x.New.Name == "" { // The record is gone.
 			l.recordRemoved()
 		}
 		c.do(Changed(x))
@@ -256,7 +263,8 @@ func (c *Core) takeEffects(e state.Effects) {
 	c.validator.wantMoves(e.Moves)
 }
 
-// engineEvent takes an event of the cluster engine.
+// engineEvent takes an event of the cluster engine. Views and messages go on to the replica, which calls the methods
+// of replicaAdapter.
 func (c *Core) engineEvent(ev cluster.Event) {
 	switch ev := ev.(type) {
 	case cluster.Membership:
@@ -267,7 +275,7 @@ func (c *Core) engineEvent(ev cluster.Event) {
 		return
 	case cluster.Quorum:
 		c.stopper.quorumChanged(ev)
-		return // passQuorumToReplica passes it on to the replica
+		return // The replica gets it separately, from passQuorumToReplica.
 	case cluster.View:
 		c.engine.noteLeft(ev.Left)
 	}
@@ -282,7 +290,8 @@ func (c *Core) engineEvent(ev cluster.Event) {
 	}
 }
 
-// takeResult acts on the result of a job that ran to its end.
+// takeResult acts on the result of a job, which is one operation on the resources of a service. It is called only for
+// a job that ran to its end.
 func (c *Core) takeResult(j *job, res resource.Result) {
 	l := j.service
 	ok := res&resource.Failure == 0
@@ -301,22 +310,22 @@ func (c *Core) takeResult(j *job, res resource.Result) {
 		c.worker.statusDone(j, res)
 	case forReview:
 		c.worker.reviewDone(j, res)
-	case forWatch:
+	case forWatch: // This is a check while this process shares no protocol version with the others.
 		if !ok && !l.CheckFailed() {
 			c.log(platform.LevelErr, l.Name(), "Service %s failed, but this rgmanager cannot restart it: "+
 				"it does not support the other nodes' protocol version", l.Name())
 		}
 		l.EndUnreportedCheck(ok)
-	case forInit:
+	case forInit: // This is the first stop of a service, which somebody may have started by hand.
 		l.Initialize()
 	case forAdopt:
 		c.joiner.adoptDone(l, ok)
-	case forDisowned:
-		c.agenda.successors = true // A resignation may have been waiting for this stop.
+	case forDisowned: // This is the stop of a service that this node may no longer run.
+		c.agenda.successors = true // This node may have waited for the stop to resign as the successor.
 		if !ok && !c.emergency.active() {
 			c.rebootIfUnstoppable(l)
 		}
-	case forRetry:
+	case forRetry: // This repeats a stop that has failed.
 		if !ok {
 			c.log(platform.LevelErr, l.Name(),
 				"Service %s still cannot be stopped here: %s; fix that, or this node reboots if it loses quorum",

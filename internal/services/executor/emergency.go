@@ -10,6 +10,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// In this file, the engine is corosync, and a guest is a service that is a virtual machine. A job is one operation on
+// a service, such as its stop. A sequence is a series of agent calls for a promotion, a probe or the like. The numbers
+// in log lines, such as "#67", identify the messages.
+
 // StopLimit is how long the stops of a node that has lost quorum or the engine may make no progress before it reboots
 // at once. Our choice: twice the 60 s that the slowest usual stop (a guest, then its end by force) takes.
 const StopLimit = 2 * time.Minute
@@ -40,7 +44,7 @@ type emergencyStop struct {
 // emergency is the time in which this node stops all its services on its own.
 type emergency struct {
 	why   string    // what has caused it; "" if there is no emergency
-	since time.Time // when it began or has last made progress, in runTime
+	since time.Time // when it began or last made progress, by runTime, which leaves out pauses of this process
 }
 
 func (e *emergency) active() bool { return e.why != "" }
@@ -52,7 +56,7 @@ func (es *emergencyStop) engineLost() {
 	}
 	switch {
 	case es.shutdown.left && !es.services.anyPossiblyRunning():
-		es.finish(exitAsked) // The process was ending anyway.
+		es.finish(exitAsked) // The process has already left the group, and was ending anyway.
 	default:
 		es.engine.lost = true
 		es.log(platform.LevelWarning, "", "#67: Shutting down uncleanly")
@@ -74,7 +78,7 @@ func (es *emergencyStop) quorumChanged(ev cluster.Quorum) {
 	}
 }
 
-// begin begins to stop everything.
+// begin starts an emergency, unless one is active, and takes this node out of normal work. advance runs the stops.
 func (es *emergencyStop) begin(why string) {
 	if !es.emergency.active() {
 		es.emergency.why, es.emergency.since = why, es.runTime()
@@ -82,6 +86,7 @@ func (es *emergencyStop) begin(why string) {
 			l.BeginEmergency()
 		}
 	}
+	// The node has to join again. It forgets which messages are on their way, so that it can send each of them again.
 	es.join.phase = phaseWait
 	clear(es.inFlight)
 }
@@ -95,7 +100,7 @@ func (es *emergencyStop) advance() {
 		es.begin("the previous rgmanager left services running, and there is no quorum")
 	}
 	if es.engine.lost && es.disk.adopting() {
-		es.finish(exitForced) // the next process finds the services again
+		es.finish(exitForced) // The services keep running, and the next process finds them again.
 		return
 	}
 	// While maintenance mode lasts, the emergency only waits for quorum, and StopLimit does not run.
@@ -128,7 +133,8 @@ func (es *emergencyStop) hasOrphansWithoutQuorum() bool {
 	return quorumKnown && !es.engine.quorum.Quorate
 }
 
-// sparedByMaintenance reports whether an emergency stops nothing, because maintenance mode is on.
+// sparedByMaintenance reports whether an emergency stops nothing, because maintenance mode is on or an adoption is
+// open.
 func (es *emergencyStop) sparedByMaintenance() bool {
 	switch {
 	case es.disk.adopting():
@@ -142,7 +148,7 @@ func (es *emergencyStop) sparedByMaintenance() bool {
 // stopAll stops everything that runs here, whatever the state says.
 func (es *emergencyStop) stopAll() {
 	es.claimMigrated()
-	es.sequences.cancel((*sequence).dispensable)
+	es.sequences.cancel((*sequence).dispensable) // These are the sequences that no job waits for.
 	busy := false
 	for _, l := range es.services.all() {
 		ok := es.stopUnclean(l)
@@ -163,8 +169,8 @@ func (es *emergencyStop) stopAll() {
 	}
 }
 
-// claimMigrated marks the guests that have migrated here unnoticed, so that they are
-// stopped too.
+// claimMigrated makes the emergency stop the guests that the state places here, although this node has not started
+// them. A guest can arrive by migration, without a start.
 func (es *emergencyStop) claimMigrated() {
 	for _, r := range es.st.Records {
 		l := es.services.locals[r.Name]
@@ -188,7 +194,7 @@ func (es *emergencyStop) stopUnclean(l *localService) bool {
 		es.jobs.abandon(l.job)
 	}
 	if l.job != nil {
-		es.jobs.issue(l.job) // it may have been held
+		es.jobs.issue(l.job) // The stop is under way. Its next agent may have been held back, so try it again.
 		return true
 	}
 	if !l.PossiblyRunning() {

@@ -11,14 +11,19 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
+// This file has the inputs and outputs of a Core, which is the logic of one node's rgmanager and does no I/O. The
+// daemon passes each Event to Core.Step (one step), and carries out the Actions that it returns. The group is all
+// rgmanagers of the cluster. A ring is one membership of corosync, and later rings have higher numbers. fenced is the
+// fence daemon.
+
 // Options are what a Core knows from the beginning.
 type Options struct {
 	// Self is this process in the group.
 	Self cluster.Member
 	// Name is the name of its node.
 	Name string
-	// Saved are the services that the process before this one left, from the
-	// last Save; nil after a boot. They are checked and adopted if all is well.
+	// Saved are the services that the previous process has left running, from its last Save. It is nil after a boot.
+	// They are checked, and kept if all is well.
 	Saved []api.SavedService
 	// Settings are those of the last SaveSettings on this node.
 	Settings []state.Setting
@@ -26,14 +31,14 @@ type Options struct {
 	Clock cluster.SavedClock
 	// Boot is a number that changes with each boot of this node, and only then. It is 0 if there is none.
 	Boot uint64
-	// Attributes are the node attributes that an adoption begins with. They are ignored once it has ended.
+	// Attributes are the node attributes that an adoption begins with, in which a new cluster takes over services
+	// that are running already. They are ignored once it has ended.
 	Attributes []api.Attribute
 	// SkipInit leaves out stopping every service once at the start (option -N).
 	SkipInit bool
-	// Pause is how long the time between two steps may be before the node
-	// takes itself for one that was paused, and proves that it still belongs
-	// to the cluster before it touches anything (PauseFor). It must be longer
-	// than the time between two Ticks (TickFor). 0 means DefaultPause.
+	// Pause is the longest normal gap between two steps (see PauseFor). After a longer one, the node assumes that it
+	// was paused, and proves that it still belongs to the cluster before it touches anything. Pause must be longer
+	// than the time between two Ticks (see TickFor). 0 means DefaultPause.
 	Pause time.Duration
 	// Awake, in a simulation, says that the node was not paused since it was last
 	// asked. Then no Ticks are needed but those that Wake asks for.
@@ -64,12 +69,12 @@ type NodeSafe struct {
 	Node cluster.NodeID
 	// Ring is the sequence of the last ring that fenced has taken into account.
 	Ring uint64
-	// Left says that the node is not off, but left the fence domain in order. It is
-	// enough for a node whose rgmanager stopped its services or that is gone
-	// from the cluster, not for one whose rgmanager ended and left services
-	// running.
+	// Left says that the node is not off, but has left the fence domain cleanly. Its services may then start elsewhere
+	// if its rgmanager has stopped them, or if the node is gone from the cluster. They may not if its rgmanager has
+	// ended and left them running.
 	Left bool
-	// Idle comes with Left, and is that of state.SafeMsg.
+	// Idle is set only together with Left. It says that the node is in fact still in the fence domain, and that its
+	// rgmanager has ended cleanly with all services stopped.
 	Idle bool
 }
 
@@ -78,20 +83,20 @@ type NodeSafe struct {
 type MemberProvenOff struct {
 	Node cluster.NodeID
 	Ring uint64
-	// At is when it went off, for people.
+	// At is when it went off. It is only for display.
 	At time.Time
 }
 
 // HypervisorWatching says whether a hypervisor would report the failure of this node. Only then
-// do its services get successors.
+// do its services get successors, which are nodes that may start them as soon as this one is proven off.
 type HypervisorWatching bool
 
 // AgentEnded is the end of a RunAgent.
 type AgentEnded struct {
 	ID   uint64
 	Exit int
-	// Unknown means that the run says nothing about the resource, because this node was
-	// short of something or somebody who knows did not answer. It is repeated.
+	// Unknown means that the run says nothing about the resource: this node was short of memory or the like, or a
+	// program that the agent has to ask did not answer. The run is repeated.
 	Unknown bool
 	// Reason is the last error line of an agent that failed.
 	Reason string
@@ -114,7 +119,7 @@ type Check struct{ Service, Resource string }
 type Client struct {
 	ID      uint64
 	Request state.Request
-	// By is as in state.RequestMsg.
+	// By says who has asked, for the history. It may be "".
 	By string
 }
 

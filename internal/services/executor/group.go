@@ -16,15 +16,15 @@ import (
 //
 //   - st changes only by a message in the agreed order, or is replaced as a whole by a snapshot. Code that waits for
 //     an agent must therefore look a Record up again afterwards.
-//   - A message with a subject (see subject) is on its way at most once. So a part may ask for it in every step until
-//     the state shows its effect, and needs no flag of its own.
+//   - A message with a subject (see subject) is on its way at most once. So a caller may ask for it in every step
+//     until the state shows its effect, and needs no flag of its own.
 //   - Each ID in waitingClients gets exactly one Reply, also if its request is dropped or the state is replaced.
 type link struct {
-	outbox
+	outbox // It has the time of the present step, and do adds an action for the daemon.
 	st     *state.State
-	rep    *cluster.Replica
+	rep    *cluster.Replica // It keeps st equal to the states of the other members.
 	clock  cluster.Clock
-	engine engineView
+	engine engineView // It is what corosync has last reported.
 	group  groupState
 	// inFlight holds the subjects of the messages that have not come back yet.
 	inFlight map[string]bool
@@ -34,7 +34,8 @@ type link struct {
 	safeNodes map[cluster.NodeID]NodeSafe
 	// offProofs holds fenced's proofs for the nodes that are off although corosync still counts them as members.
 	offProofs map[cluster.NodeID]MemberProvenOff
-	receipts  receiptTimes
+	// receipts has the times at which this process received the decisions of the history.
+	receipts receiptTimes
 }
 
 func newLink(opt Options) link {
@@ -54,7 +55,7 @@ func newLink(opt Options) link {
 type groupState struct {
 	knowsServices bool                    // the state knows where a service runs
 	quorum        cluster.Quorum          // as the replica was last told
-	agreed        cluster.Agreement       // the version of the group
+	agreed        cluster.Agreement       // the protocol version that the members have agreed on
 	refused       error                   // why this process cannot work with the group
 	differed      int                     // how often the state had to be repaired
 	compareAt     time.Time               // when to compare the states next
@@ -74,6 +75,7 @@ func (lk *link) Outside() bool { return lk.group.agreed.Outside }
 // With two_node, a node that boots alone is quorate at once. Its empty state must
 // not win against the state of a node that has been working.
 func (lk *link) passQuorumToReplica() {
+	// Ring 0 means that corosync has not reported quorum yet.
 	if lk.group.quorum == lk.engine.quorum || lk.engine.quorum.Ring.Seq == 0 {
 		return // There is nothing new to report.
 	}
@@ -157,6 +159,7 @@ func subject(m state.Message) string {
 		if m.ID != 0 {
 			return "" // Each request of a client is sent.
 		}
+		// The core makes these requests by itself, and repeats them until the state shows their effect.
 		if m.Request == (state.EndMaintenance{}) {
 			return "end of maintenance"
 		}
@@ -167,6 +170,7 @@ func subject(m state.Message) string {
 		if len(m) == 0 {
 			return ""
 		}
+		// An owner's appointments and revocations are never mixed with other changes, so the first item decides.
 		if m[0].Op == state.OpAppoint || m[0].Op == state.OpRevoke {
 			return "appointments"
 		}
@@ -194,7 +198,8 @@ func (lk *link) stamp() state.Stamp {
 	return state.Stamp{Version: lk.st.Version, At: lk.clock.Stamp().Unix()}
 }
 
-// compareSoon is called when the state may have changed, because only then can a fault make the replicas differ.
+// compareSoon brings the next comparison of the states forward. It is called when the state may have changed, because
+// only then can a fault make the replicas differ.
 func (lk *link) compareSoon() {
 	if at := lk.now.Add(compareAfter); at.Before(lk.group.compareAt) {
 		lk.group.compareAt = at
@@ -217,7 +222,8 @@ func (lk *link) owns(r *state.Record) bool {
 	return r != nil && r.OwnedBy(lk.self)
 }
 
-// IsOwnerOrSuccessor reports whether other nodes must assume that a service runs on this one.
+// IsOwnerOrSuccessor reports whether other nodes must assume that a service runs on this one. A successor may start a
+// service as soon as its owner is proven off.
 func (lk *link) IsOwnerOrSuccessor() bool {
 	return lk.current() && lk.st.IsOwnerOrSuccessor(lk.self.Node)
 }

@@ -17,7 +17,7 @@ import (
 // state decides, and the node then takes itself down.
 
 // wantsFencing reports whether this node offers to be fenced for a service that it cannot
-// stop.
+// stop. It does not for a service that has left the configuration.
 func (wk *worker) wantsFencing(l *localService) bool {
 	n := wk.conf.tree[l.Name()]
 	if n == nil || !n.Service().HardRecovery {
@@ -26,7 +26,8 @@ func (wk *worker) wantsFencing(l *localService) bool {
 	return wk.mayBeFenced()
 }
 
-// mayBeFenced reports whether the others have a fence method for this node, and quorum without it.
+// mayBeFenced reports whether the others have a fence method for this node, and quorum without it. It asks whatif what
+// would follow the loss of this node, with the members that there are now.
 func (nd *node) mayBeFenced() bool {
 	conf := nd.conf.current.Config
 	me := conf.NodeByID(int(nd.self.Node))
@@ -40,7 +41,8 @@ func (nd *node) mayBeFenced() bool {
 	return whatif.Ask(now, whatif.Event{Kind: whatif.NodeLoss, Nodes: []string{me.Name}}).Survives
 }
 
-// fenceSelf leaves the cluster as a node that has failed, so that fenced fences it.
+// fenceSelf leaves the cluster as a node that has failed, so that fenced fences it. With Fence, HardDown ends the
+// cluster engine, and gives the others time to fence the node before it reboots by itself.
 func (es *emergencyStop) fenceSelf() {
 	es.log(platform.LevelEmerg, "", "%s; this node is going down", es.fenceReason)
 	es.do(HardDown{Reason: es.fenceReason, Fence: true})
@@ -48,10 +50,10 @@ func (es *emergencyStop) fenceSelf() {
 }
 
 // requestFencing records that the state wants this node to be fenced because of a service. fenceSelf does it, once
-// the replica has finished its step.
+// the replicated state has finished applying the message.
 func (es *emergencyStop) requestFencing(r *state.Record) {
 	es.fenceReason = "service " + r.Name + " could not be stopped, and hardrecovery is set"
-	if r.Task == record.NoTask {
+	if r.Task == record.NoTask { // A failed stop leaves its task in the record. Without one, a check has failed.
 		es.fenceReason = "service " + r.Name + " has failed, and its recovery policy is fence"
 	}
 }

@@ -64,7 +64,8 @@ func (hm *healthMonitor) noteCheck(l *localService, end AgentEnded) {
 	}
 	h := *end.Report.Health
 	h.Stalled, h.Unfit = state.OneLine(h.Stalled), state.OneLine(h.Unfit)
-	h.Problems = slices.Clone(h.Problems[:min(len(h.Problems), resource.MaxProblems-1)]) // healthOf may add one
+	// Leave room for the one problem that healthOf may add.
+	h.Problems = slices.Clone(h.Problems[:min(len(h.Problems), resource.MaxProblems-1)])
 	for i := range h.Problems {
 		p := &h.Problems[i]
 		p.Kind, p.Text, p.Remedy = state.OneLine(p.Kind), state.Paragraph(p.Text), state.Paragraph(p.Remedy)
@@ -95,6 +96,7 @@ func (hm *healthMonitor) healthOf(l *localService) resource.Health {
 		h.Problems = append(slices.Clone(h.Problems), unsavedWithdrawal(hm.st.Settings.Pair(l.clone).Witnesses))
 	case canSave:
 		return h
+	// In the remaining cases, this node cannot save its settings.
 	case l.Promoted():
 		h.Problems = append(slices.Clone(h.Problems), resource.Problem{Kind: "state-unwritable",
 			Text:   "cannot write " + api.SettingsFile + ", so commits would wait for a standby that has failed",
@@ -105,7 +107,8 @@ func (hm *healthMonitor) healthOf(l *localService) resource.Health {
 	return h
 }
 
-// withdrawalOverdue reports whether the witnesses of a primary take too long to save that it has given up its standby.
+// withdrawalOverdue reports whether a primary has given up its standby at least saveLimit ago, and its witnesses have
+// still not saved that withdrawal.
 func (hm *healthMonitor) withdrawalOverdue(l *localService) bool {
 	if l.withdrawnAt.IsZero() || hm.now.Sub(l.withdrawnAt) < hm.saveLimit() {
 		return false
@@ -131,8 +134,8 @@ func (hm *healthMonitor) probeIfDue(u *healthState) {
 	}
 }
 
-// send tells the group the health of a started instance, unless its record own has that already. It also begins a
-// probe if one is due.
+// send tells the group the health of a started instance, if that differs from what own, the replicated record of the
+// instance, has. It also begins a probe if one is due.
 func (hm *healthMonitor) send(l *localService, own *state.Record) {
 	h := hm.healthOf(l)
 	hm.probeIfDue(&l.health)

@@ -18,10 +18,12 @@ import (
 // The owner of a service runs the check itself. Some other nodes, the peers, try whether they can reach its ports. A
 // series is the attempts between two starts or changes of the service, and has a number. The grace period is how long
 // a service may take after its start to pass the check. An outage is a transient fault of a resource, such as a lost
-// link, during which the service keeps running.
+// link, during which the service keeps running. "The state" is the replicated state that all nodes share, and a job is
+// a run of a service's agents on this node.
 
-// These bound the grace period that a service gets from its last start. Our choice: with a check, it also delays the
-// next remedy for a server that hangs, and an outage of a database looks like a slow start.
+// These bound the grace period that is learned from how long a service has taken to start. The second one applies if a
+// check is configured. Our choice: it is shorter, because the grace period then also delays the next remedy for a
+// server that hangs, and because downtime of its database looks like a slow start.
 const (
 	longestLearnedGrace = 30 * time.Minute
 	longestCheckedGrace = 5 * time.Minute
@@ -85,7 +87,7 @@ type healthWatch struct {
 	served bool
 }
 
-// noteAffected takes the effects of a message.
+// noteAffected marks the services that a message may have changed as due: one, none or all of them.
 func (hc *healthChecker) noteAffected(effects state.Effects) {
 	if r := effects.SoleAffected; r != nil {
 		hc.due = append(hc.due, r.Name)
@@ -127,7 +129,7 @@ func (hc *healthChecker) advance() {
 		hc.forgetAll()
 	}
 	working := hc.MayAct() && hc.Ready()
-	if !working || !hc.maySend() {
+	if !working || !hc.maySend() { // The list due is lost, so look at all services when this node can work again.
 		hc.all = true
 		return
 	}
@@ -225,7 +227,7 @@ func (hc *healthChecker) excused(name string, w *healthWatch) bool {
 	if w.report.State != api.HealthFailing {
 		return false
 	}
-	if w.peerPorts != nil {
+	if w.peerPorts != nil { // A peer excuses only a resource that was stopped on purpose on the owner.
 		outage := outageOf(hc.st, hc.st.Records[name])
 		return outage != nil && outage.Requested
 	}
@@ -235,6 +237,8 @@ func (hc *healthChecker) excused(name string, w *healthWatch) bool {
 
 // watch begins a watch, unless the service has yet to change over to the configuration of the cluster.
 func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
+	// top is the root of the service's resources in this node's configuration. Different sums of the policies mean
+	// that this is not the configuration that the cluster uses.
 	top, h := hc.conf.tree[r.Name], &r.HealthCheck
 	if top == nil || hc.conf.policy.Sum != hc.st.Policy.Sum {
 		return
@@ -248,9 +252,10 @@ func (hc *healthChecker) watch(r *state.Record, w *healthWatch) {
 	case l.Tree() != top || l.job.isFor(forUpdate): // The old server may still be answering.
 		return
 	default:
+		// The check continues with the ports and the web page that earlier ones have learned.
 		t.Ports, t.Page, t.Relearn = h.Report.Ports, h.Report.Page, h.Relearn
 		// Only until the service has passed after a start or a change must its page be as good as it was before.
-		unproven := h.StartedAt != 0 || h.Changed
+		unproven := h.StartedAt != 0 || h.Changed // StartedAt becomes 0 when it passes.
 		t.PageOK = h.Report.PageOK && unproven
 	}
 	t.Check.Grace = learnedGrace(t.Check, time.Duration(h.LongestStart())*time.Second)

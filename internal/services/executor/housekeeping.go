@@ -19,12 +19,14 @@ const hintAfter = 15 * time.Second
 type housekeeper struct {
 	*node
 
-	nextAt   time.Time // It is the earliest time for the next round.
-	waitsFor string    // These are the nodes that services wait for, as last logged.
-	hintAt   time.Time // It is when to log what an administrator can do about them.
+	nextAt   time.Time // the earliest time for the next round
+	waitsFor string    // the nodes that services wait for, as last logged
+	hintAt   time.Time // when to log what an administrator can do about them; zero once that is done
 }
 
-// advance does what the lowest member does for all, at most once a second.
+// advance runs one round of housekeeping, at most once a second, if this node is the working member with the lowest
+// ID. Times in the state are Unix seconds of the cluster time, and 0 means never. One RetryMsg serves all attributes
+// and services that are due, and broadcast drops a second one while the first is on its way.
 func (hk *housekeeper) advance() {
 	if hk.join.phase != phaseReady || hk.st.LowestMember() != hk.self.Node {
 		return
@@ -49,7 +51,8 @@ func (hk *housekeeper) advance() {
 	}
 }
 
-// logUnknownNodes logs which nodes the services wait for, and after hintAfter how to end the wait.
+// logUnknownNodes logs which nodes the services wait for, and after hintAfter how to end the wait. A node is "unknown"
+// while it may be running services that the state does not show.
 func (hk *housekeeper) logUnknownNodes() {
 	unknown := hk.st.UnknownNodes()
 	if names := hk.st.NodeNames(unknown); names != hk.waitsFor {
@@ -68,8 +71,8 @@ func (hk *housekeeper) logUnknownNodes() {
 	}
 }
 
-// idleNames returns the nodes for which "haobox node idle" works: members of the cluster that are not in the group.
-// For others there is fence_ack_manual.
+// idleNames returns the unknown nodes for which "haobox node idle" works: those that are members of corosync, but
+// whose rgmanager is not in the group. For others there is fence_ack_manual.
 func (hk *housekeeper) idleNames() string {
 	var ids []cluster.NodeID
 	for _, id := range hk.st.UnknownNodes() {
@@ -80,7 +83,9 @@ func (hk *housekeeper) idleNames() string {
 	return hk.st.NodeNames(ids)
 }
 
-// nextDue adds the times at which housekeeping has something to do.
+// nextDue adds the times at which housekeeping has something to do. Simulations use them to skip ahead, whereas the
+// real daemon ticks regularly. An overdue attribute or end of maintenance mode counts as due in the next second, so
+// that simulated time moves on.
 func (hk *housekeeper) nextDue(next *earliest) {
 	if hk.join.phase == phaseReady && hk.st.LowestMember() == hk.self.Node {
 		for _, r := range hk.st.OrderedRecords() {

@@ -13,6 +13,9 @@ import (
 // removes the mark, it asks rgmanager to confirm that the resource is not active on that node.
 // The state cannot tell: it knows nothing of what administrators start by hand. So a member
 // is asked, and its own agent answers.
+//
+// ip.st is rgmanager's replicated state. A ring is one membership of corosync; their numbers grow. The epoch of a
+// service grows with each start and stop, and so identifies a start.
 
 // inspector answers an agent that asks whether a resource is inactive on another node, and answers the same question
 // from other members. It says yes only with a proof: the node is off, it has just stopped the service, or its own
@@ -115,6 +118,8 @@ func (ip *inspector) answerWithoutAsking(n *state.Node, l *localService) (res ap
 // provenGone reports whether a node outside the cluster has stopped using all shared storage. A node that has left
 // cleanly does not count, because it is still running, and an administrator may be using the storage there.
 func (ip *inspector) provenGone(n *state.Node) bool {
+	// safeNodes has the last report of the local fenced that a node is off, or has left the fence domain (Left). A
+	// report from a ring before the node went (GoneRing) is about an earlier absence.
 	report, reported := ip.safeNodes[n.ID]
 	provesOff := !report.Left && report.Ring >= n.GoneRing
 	switch {
@@ -122,12 +127,13 @@ func (ip *inspector) provenGone(n *state.Node) bool {
 		return true
 	case n.GoneReason != cluster.Failed:
 		return false
-	case n.Safe:
+	case n.Safe: // The replicated state knows that the failed node is off.
 		return true
 	}
 	// Nothing can ever prove that a failed node without a fence method is off. Such a node counts as gone once no
 	// service names it as its owner, or as the place of a failed stop.
-	if x := ip.conf.current.Config.NodeByID(int(n.ID)); x == nil || len(x.Methods) > 0 {
+	configured := ip.conf.current.Config.NodeByID(int(n.ID))
+	if configured == nil || len(configured.Methods) > 0 {
 		return false
 	}
 	return !slices.ContainsFunc(ip.st.OrderedRecords(), func(r *state.Record) bool {
@@ -136,10 +142,10 @@ func (ip *inspector) provenGone(n *state.Node) bool {
 }
 
 // starting returns the service for which this node is starting a resource now, or nil.
-func (ip *inspector) starting(resource string) *localService {
+func (ip *inspector) starting(resourceID string) *localService {
 	starts := func(r *run) bool {
 		running := r.id != 0
-		return running && r.step.Action == "start" && r.step.Node.ID() == resource
+		return running && r.step.Action == "start" && r.step.Node.ID() == resourceID
 	}
 	for _, l := range ip.services.all() {
 		if l.job != nil && slices.ContainsFunc(l.job.runs, starts) {
@@ -149,7 +155,8 @@ func (ip *inspector) starting(resource string) *localService {
 	return nil
 }
 
-// inspect runs the check of the resource that another member asks about.
+// inspect runs the check of the resource that another member asks about. It answers at once that the resource may be
+// active if this node may be running the service, or does not know the resource.
 func (ip *inspector) inspect(m inspection) {
 	var res *resource.Node
 	if n := ip.conf.tree[m.Service]; n != nil && !ip.services.get(m.Service).PossiblyRunning() {
@@ -195,8 +202,8 @@ func (ip *inspector) inspectionEnded(ev AgentEnded) {
 const provenInactive, mayBeActive = true, false
 
 // answerInspection sends the answer to the member that has asked.
-func (ip *inspector) answerInspection(m inspection, stopped bool, reason string) {
-	ip.broadcast(state.ConfirmInactiveReplyMsg{ID: m.ID, To: m.from, Inactive: stopped, Reason: reason})
+func (ip *inspector) answerInspection(m inspection, inactive bool, reason string) {
+	ip.broadcast(state.ConfirmInactiveReplyMsg{ID: m.ID, To: m.from, Inactive: inactive, Reason: reason})
 }
 
 // takeInspected hands a member's answer to the agent that waits for it.

@@ -14,27 +14,32 @@ import (
 // A clone is a service that runs on several nodes at once, and an instance is its copy on one node. The instance of
 // the clone "service:db" on node n1 has the name "service:db@n1". A separate service with a <promote> resource, called
 // the role, makes one instance the primary. The "pair" is the saved record that names the primary of a database and
-// its synchronous standby.
+// its synchronous standby. A "follow" is the action that makes a standby replicate from the primary. A primary
+// "stalls" if its writes do not end.
+//
+// "The state" (tb.st) is what all rgmanagers replicate, and the "policy" is the part of cluster.conf that it decides
+// on. The policy has one entry for each instance of a clone. A "job" runs the agents for one operation on a service.
 
 // localInstance is what this node knows about its instance of a clone, besides what it knows of any service.
 // serviceTable sets clone, healthMonitor keeps health, and replicator the rest. Other parts call the methods below.
 type localInstance struct {
 	// clone is the service of cluster.conf. It is "" if the localService is not an instance.
 	clone       string
-	replication // pair.go
-	// rollback is set from when this node has made itself the primary of the pair until its promotion has succeeded.
+	replication // its progress as the primary or as a standby
+	// rollback has the pair to go back to. It is set from when this node has made itself the primary of the pair until
+	// its promotion has succeeded.
 	rollback *rollback
 	// rebuilt says that the data were replaced as a person has asked, and that the request is still to be deleted.
 	rebuilt bool
-	// rebuilding says that a follow is under way with Instance.Rebuild.
+	// rebuilding says that a follow is under way that replaces the data with a copy from the primary.
 	rebuilding bool
 	// owesFollow says that a switchover has gone on during maintenance mode, and the instance has yet to follow its
 	// primary.
 	owesFollow bool
-	// answerAt is the earliest time for the next check that a stall asks for.
+	// answerAt is the earliest time for the next extra check while the primary is stalled.
 	answerAt time.Time
-	health   healthState // health.go
-	tenure   tenure      // witness.go
+	health   healthState // what its checks have seen
+	tenure   tenure      // what this process remembers of its time as the synchronous standby
 }
 
 // resetReplication forgets the replication, because the instance changes its role.
@@ -58,7 +63,7 @@ func (c *localInstance) followAgain() { c.followedAt = time.Time{} }
 // claimPair keeps the pair to go back to if the promotion fails.
 func (c *localInstance) claimPair(old state.Pair) { c.rollback = &rollback{to: old} }
 
-// endPromotion notes that the instance is the primary, and that its commits wait for a node, or for none with "".
+// endPromotion notes that the instance is the primary. Its commits wait for the node syncStandby, unless that is "".
 func (c *localInstance) endPromotion(syncStandby string) {
 	c.primary = primary{waitsFor: syncStandby, waitKnown: true}
 	c.rollback = nil
@@ -73,10 +78,11 @@ func (tb *serviceTable) instanceOf(clone string) *localService {
 	return tb.instances[i]
 }
 
-// indexRelations notes the instances of this node, and which services need others here.
+// indexRelations rebuilds what the table knows about relations: which services are instances, which ones require
+// others on this node (tb.dependents), and which those others are (localService.needs).
 func (tb *serviceTable) indexRelations(set *resource.Set) {
 	for _, n := range set.Tree {
-		name := tb.nameHere(n)
+		name := tb.nameHere(n) // It differs from the ID only for a clone.
 		isLocalInstance := name != n.ID() && tb.conf.tree[name] != nil
 		if isLocalInstance && tb.get(name).clone == "" {
 			tb.get(name).clone = n.ID()
@@ -90,6 +96,7 @@ func (tb *serviceTable) indexRelations(set *resource.Set) {
 		if l := tb.locals[p.Name]; l != nil {
 			l.needs = nil
 		}
+		// The second result has the services that must stay apart, which do not matter here.
 		if together, _ := p.Required(); len(together) > 0 && tb.conf.tree[p.Name] != nil {
 			l := tb.get(p.Name)
 			l.needs = slices.DeleteFunc(together, func(name string) bool {
@@ -109,6 +116,7 @@ func (tb *serviceTable) describeInstance(l *localService) *resource.Instance {
 	if l.clone == "" {
 		return nil
 	}
+	// The name of an instance is "CLONE@NODE".
 	x := &resource.Instance{Node: l.Name()[len(l.clone)+1:], Probe: !l.PossiblyRunning()}
 	x.Service = strings.TrimPrefix(l.clone, "service:")
 	x.Rebuild = tb.st.Pairs.RebuildWanted(l.clone, x.Node)
@@ -141,7 +149,7 @@ func (tb *serviceTable) describeNodes(x *resource.Instance, clone string) {
 		limit = p.Instances
 	}
 	x.Max = len(x.Nodes)
-	if limit > 0 {
+	if limit > 0 { // Otherwise the clone runs on all its nodes.
 		x.Max = min(x.Max, limit)
 	}
 }
@@ -192,7 +200,7 @@ func clientAddresses(role *resource.Node) (all []string) {
 	return all
 }
 
-// roleOf returns the local service whose <promote> names an instance, and that may be running, or nil.
+// roleOf returns the local service whose <promote> names the clone of the instance l, and that may be running, or nil.
 func (tb *serviceTable) roleOf(l *localService) *localService {
 	for _, o := range tb.dependents {
 		found := false
@@ -211,7 +219,7 @@ func (tb *serviceTable) roleOf(l *localService) *localService {
 func (tb *serviceTable) aboutToStop(l *localService) bool {
 	r := tb.st.Records[l.Name()]
 	switch {
-	case l.job != nil:
+	case l.job != nil: // A check before the join (forAdopt) counts, because a stop follows if it fails.
 		return l.job.op == resource.Stop || l.job.abandoned || l.job.purpose == forAdopt
 	case l.StopFailed() || l.Tree() == nil:
 		return false
@@ -223,19 +231,20 @@ func (tb *serviceTable) aboutToStop(l *localService) bool {
 		return !tb.join.initialized && !l.Initialized() // It is due for its first stop.
 	case tb.join.phase != phaseReady:
 		return false
-	case !l.PossiblyRunning() || l.takeover != nil:
+	case !l.PossiblyRunning() || l.takeover != nil: // In a takeover, it runs here before the state says so.
 		return false
 	}
 	return !tb.owns(r) || r.Task == record.TaskStop
 }
 
-// hasInterlocks reports whether the job of one service may have to wait for that of another.
+// hasInterlocks reports whether the job of one service may have to wait for that of another. That happens if one
+// requires the other, or may still run a resource that the configuration has moved to the other (a former holder).
 func (tb *serviceTable) hasInterlocks() bool {
 	return len(tb.formerHolders) > 0 || len(tb.dependents) > 0
 }
 
-// sources returns "node=source" for each instance of a clone whose health names a source. See
-// resource.Instance.Sources.
+// sources returns "node=address" for each instance of a clone that has reported the address from which it connects to
+// the primary.
 func (tb *serviceTable) sources(clone string, nodes []string) (all []string) {
 	for _, node := range nodes {
 		if r := tb.st.Records[resource.InstanceName(clone, node)]; r != nil && r.Health.Source != "" {

@@ -16,6 +16,10 @@ import (
 //
 // The instance of a clone also has sequences (sequence.go): agent calls outside any job, such as a promotion. A job
 // and the sequences of the same instance take turns.
+//
+// Three conditions of the node restrict jobs (see permitted). In an emergency, such as a loss of quorum, the node
+// stops all its services on its own. After a pause, in which this process did not run, it must first learn whether it
+// is still a member. During an adoption, another cluster manager has started the services and may get them back.
 
 // purpose says why a job is done, and so which part takes its result.
 type purpose uint8
@@ -29,10 +33,10 @@ const (
 	forUpdate                  // It stops or starts the resources that a new configuration changes.
 	forProbe                   // It finds out whether a virtual machine of another node, or of none, is running here.
 	forWatch                   // It is a check while this process has no protocol version in common with the others.
-	forTakeover                // It is a start as the successor.
+	forTakeover                // It is a start by the appointed successor of an owner that is proven off.
 	forRetry                   // It repeats a stop that has failed.
 	forRelease                 // It makes sure that a service is stopped before this process leaves.
-	forStray                   // It stops what a refresh has found here, where it should not be running.
+	forStray                   // It stops what a probe of all nodes has found here, where it must not run.
 	forReview                  // It repeats a failed check right before the stop that follows from it.
 )
 
@@ -71,7 +75,7 @@ func (j *job) running() bool {
 	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.id != 0 })
 }
 
-// repeating reports whether an agent of the job found nothing out. j may be nil.
+// repeating reports whether an agent of the job is being repeated, because it ended without a result. j may be nil.
 func (j *job) repeating() bool {
 	return j != nil && slices.ContainsFunc(j.runs, func(r *run) bool { return r.unknownCount > 0 })
 }
@@ -80,13 +84,13 @@ func (j *job) repeating() bool {
 type run struct {
 	job  *job
 	step *resource.Step
-	id   uint64 // 0 while it waits
+	id   uint64 // 0 while its agent is not running
 	// waitLogged says that the log has its wait for another service; see awaitsFormerHolder.
 	waitLogged bool
 	retries
 }
 
-// retries tracks an agent call that found or did nothing; see unknown.go.
+// retries tracks an agent call that ended without a result (AgentEnded.Unknown), and so is repeated; see unknown.go.
 type retries struct {
 	retryAt      time.Time // when it may be repeated
 	unknownCount int       // how often it has happened
@@ -137,11 +141,12 @@ func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t recor
 	}
 	starts := slices.Contains([]resource.Op{resource.Start, resource.Convalesce, resource.CondStart}, op)
 	if starts || why == forUpdate {
+		// From now on resources may be running, which the next process must know if this one dies.
 		l.BeginStart()
 		jr.services.save()
 	}
 	if op == resource.CondStart {
-		l.followAgain()
+		l.followAgain() // A restarted instance must be told again which primary to follow.
 	}
 	if why == forAdopt {
 		l.Tree().All((*resource.Node).Recheck)
@@ -278,9 +283,9 @@ func (jr *jobRunner) permitted(j *job) bool {
 	}
 	switch j.purpose {
 	case forInit, forAdopt, forDisowned, forRetry, forRelease:
-		return jr.current()
+		return jr.current() // These start nothing, so they need an up-to-date state, but no quorum.
 	case forWatch:
-		return jr.group.agreed.Outside
+		return jr.group.agreed.Outside // This process still has no protocol version in common with the others.
 	}
 	return jr.MayAct()
 }
@@ -324,7 +329,7 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 		if repeated {
 			return
 		}
-		j.spentRetries = r.retries
+		j.spentRetries = r.retries // The limit for repetitions is used up.
 	default:
 		j.spentRetries = retries{}
 		jr.checked(j.service, r.step.Node.ID())
@@ -406,7 +411,7 @@ func savedConditionOf(l *localService) savedCondition {
 // result of an abandoned job is dropped, unless the job is a stop.
 func (jr *jobRunner) applyResult(j *job, res resource.Result) {
 	l := j.service
-	ok := res&resource.Failure == 0
+	ok := res&resource.Failure == 0 // The other bits report only the failure of a subtree.
 	if j.purpose == forProbe {
 		jr.reports.reportProbe(l, l.ProbeEpoch(), ok && !j.abandoned)
 		return
@@ -438,7 +443,8 @@ func (jr *jobRunner) issueHeld() {
 	}
 }
 
-// runPromote stands in for the agent of a <promote>.
+// runPromote stands in for the agent of a <promote>, which has none. It adds a sequence for the clone's instance on
+// this node, and the end of that sequence ends the run. A start or a stop does not wait for the instance's checks.
 func (jr *jobRunner) runPromote(r *run) {
 	j, clone := r.job, r.step.Node.Promotes()
 	l := jr.services.instanceOf(clone)

@@ -16,7 +16,11 @@ import (
 //   - Before the first join, every other service is stopped once, in case somebody has started parts of it by hand. A
 //     virtual machine (guest) is checked instead.
 //
-// During an "adoption" from another cluster manager, nothing is stopped; see adoption.go.
+// During an "adoption", which takes the running services over from another cluster manager, nothing is stopped.
+//
+// "The state" (jn.st) is what all rgmanagers replicate. It has a record for each service, called r here, which is nil
+// if the state does not know the service. l is what this node itself knows of a service. A "job" runs the agents for
+// one operation on a service, and its purpose (forAdopt, forInit, forDisowned) says what is done with its result.
 
 // joiner makes this node a working member, at the start of the process and whenever it was cut off or has lost quorum.
 //
@@ -48,7 +52,7 @@ type joining struct {
 	phase          phase
 	serial         uint32       // counts the attempts to join
 	initialized    bool         // every service was stopped or adopted once
-	earlierMembers []state.Node // the other working members then
+	earlierMembers []state.Node // the other working members when this node became one
 }
 
 // joinProbe is the check for a virtual machine that comes before each join.
@@ -115,18 +119,20 @@ func (jn *joiner) beginInit() {
 			jn.jobs.abandon(j) // it belongs to the last join
 		}
 	}
+	// A sequence is work of several steps. Only those that a job is waiting for go on.
 	jn.sequences.cancel((*sequence).dispensable)
+	// The join revokes this node's right to take over the services of a failed owner.
 	jn.successors.forgetAppointments()
 	jn.join.phase = phaseInit
 	jn.join.serial++
 }
 
-// initWindow is how many agents the first join has under way, so that thousands of
-// services do not each hold the memory of a job. Ours: four times what the daemon runs
-// at a time.
+// initWindow is how many jobs the first join has under way, so that thousands of services do not each hold the memory
+// of a job. It is four times the number of agents that the daemon runs at a time.
 const initWindow = 256
 
-// initAndJoin stops what this node should not run, then tells the others what it runs.
+// initAndJoin stops what this node should not run, then tells the others what it runs. It never waits: it returns
+// while jobs are under way, and advance calls it again until it has sent the JoinMsg.
 func (jn *joiner) initAndJoin() {
 	adopting := jn.disk.adopting()
 	if adopting {
@@ -135,7 +141,7 @@ func (jn *joiner) initAndJoin() {
 			return
 		}
 	}
-	jn.adopter.forgetLeftAlone()
+	jn.adopter.forgetLeftAlone() // No adoption holds the join back now, so its reasons for that are void.
 	if jn.pause.active && !adopting {
 		return // No job may begin after a pause, so the services would be declared without their stops and checks.
 	}
@@ -150,7 +156,7 @@ func (jn *joiner) initAndJoin() {
 	}
 	for _, l := range jn.services.all() {
 		if !l.PossiblyRunning() && len(jn.jobs.running) >= initWindow {
-			busy = true
+			busy = true // The window is full, so a later call settles this service.
 			continue
 		}
 		if l.job == nil && !adopting {
@@ -183,7 +189,7 @@ func (jn *joiner) declare(l *localService, m *state.JoinMsg) {
 	case l.Started() && !l.StopFailed():
 		m.Running = append(m.Running, name)
 		if l.Tree() != nil {
-			partial := false
+			partial := false // It runs without some of its resources.
 			l.Tree().All(func(n *resource.Node) { partial = partial || n.State == resource.Disabled })
 			if partial {
 				m.Partial = append(m.Partial, name)
@@ -191,6 +197,7 @@ func (jn *joiner) declare(l *localService, m *state.JoinMsg) {
 		}
 	case l.PossiblyRunning():
 		m.Failed = append(m.Failed, name)
+		// With LocationKnown, the cluster believes that the service runs only where its record says.
 		if r := jn.st.Records[name]; r != nil && r.LocationKnown {
 			jn.rebootIfUnstoppable(l)
 		}
@@ -248,7 +255,7 @@ func (jn *joiner) initialize(l *localService, r *state.Record) {
 		l.joinProbe.failed = false
 		jn.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
 	case !jn.join.initialized && !l.Initialized():
-		l.Initialize()
+		l.Initialize() // This only notes that the service has had its turn.
 		spared := jn.opt.SkipInit || guest
 		if l.Tree() != nil && !spared {
 			jn.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
@@ -269,7 +276,7 @@ func (jn *joiner) adoptDone(l *localService, ok bool) {
 		l.Adopt()
 	default:
 		l.Degrade() // settleBeforeJoin stops the service next if it may be running.
-		// A virtual machine that was not known to be running gets a stop too, unless the option -N forbids that.
+		// A virtual machine that was not known to be running gets a stop too, unless SkipInit forbids that.
 		l.joinProbe.failed = !l.PossiblyRunning() && !jn.opt.SkipInit
 	}
 }

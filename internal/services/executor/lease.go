@@ -22,8 +22,9 @@ import (
 // When A has heard nothing from S for the longer state.SuccessorLimit, it may dismiss S without its consent. A "round"
 // is the moment at which the nodes send their routine messages together. To "greet" is to send a new mark at once.
 
-// heartbeatEvery is how often a successor asks for a renewal. Ours: it is answered at once, which leaves 9 s of the
-// lease to prove that a node is off. With a longer pause, more proofs would come too late for an early takeover.
+// heartbeatEvery is how often a successor asks for a renewal. Our choice: the answer comes at once, so at least 9 s of
+// the 15 s lease are left to prove that a node is off. With a longer pause, more proofs would come too late for an
+// early takeover.
 const heartbeatEvery = cluster.RoundEvery
 
 // promptEchoSince is the first version of the protocol in which an appointer echoes a new mark at once.
@@ -43,15 +44,15 @@ type leases struct {
 	beganAt time.Time
 	// successors are the nodes that this one has appointed, and appointers those that have appointed it.
 	successors, appointers []cluster.NodeID
-	// greet says that one of them may lack this node's mark, so that it does not wait for the next round.
+	// greet says that one of them may lack this node's mark. A new mark then goes out without waiting for the round.
 	greet    bool
 	round    cluster.Round
-	wakeAt   time.Time                            // It is when the last Timer of this part is due.
-	sentAt   []time.Time                          // These heartbeats could still give this node a lease.
-	mark     int64                                // It is that of the last one.
-	received map[cluster.NodeID]receivedHeartbeat // It holds the last heartbeat from each node.
-	until    map[cluster.NodeID]time.Time         // It says when the lease from each node ends.
-	provenAt map[cluster.NodeID]time.Time         // It says when each node was last proven off.
+	wakeAt   time.Time                            // when the last Timer that sendHeartbeat has set is due
+	sentAt   []time.Time                          // the times of the marks whose echo could still give a lease
+	mark     int64                                // the last mark that this node has sent
+	received map[cluster.NodeID]receivedHeartbeat // the last heartbeat from each node
+	until    map[cluster.NodeID]time.Time         // when the lease from each node ends
+	provenAt map[cluster.NodeID]time.Time         // when each node was last proven off
 }
 
 func newLeases(n *node) *leases {
@@ -65,7 +66,7 @@ type receivedHeartbeat struct {
 	instance uint32
 	mark     int64
 	at       time.Time
-	askedAt  time.Time // It is when the mark first arrived, or zero once this node has echoed it.
+	askedAt  time.Time // when the mark first arrived, or zero once this node has echoed it
 }
 
 // period returns the time between two rounds. An appointer of release 0.3.0 echoes only with its next heartbeat, which
@@ -80,7 +81,9 @@ func (ls *leases) period() time.Duration {
 // sendHeartbeat sends a heartbeat if one is due and the last one has come back. So a node that receives messages late
 // stops sending, and its leases run out.
 func (ls *leases) sendHeartbeat() {
-	if ls.agenda.all || ls.heartbeatDue() { // A resignation does not put all services on the agenda.
+	// agenda.all says that this step looks at every service. The resignation of a successor does not set it, so the
+	// partners are also looked up before each heartbeat.
+	if ls.agenda.all || ls.heartbeatDue() {
 		ls.findPartners()
 	}
 	if ls.heartbeatDue() {
@@ -168,7 +171,9 @@ func (ls *leases) nextHeartbeat() state.HeartbeatMsg {
 	return m
 }
 
-// takeHeartbeat takes a heartbeat. A newcomer is greeted at once, because it has not seen this node's last mark.
+// takeHeartbeat notes a heartbeat, and renews the lease from its sender if it echoes a recent mark of this node. A
+// newcomer is a process that is new, or has been silent for two rounds. It is greeted at once, because it may not have
+// seen this node's last mark.
 func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 	if from == ls.self {
 		delete(ls.inFlight, subjectHeartbeat)
@@ -195,7 +200,7 @@ func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 func (ls *leases) noteProof(p MemberProvenOff) {
 	ls.provenAt[p.Node] = ls.now
 	named := func(r *state.Record) bool { return r.Successor == ls.self.Node && r.Owner == p.Node }
-	withdrawn := p.Ring == 0
+	withdrawn := p.Ring == 0 // fenced takes a proof back with the ring 0.
 	tooLate := !withdrawn && !ls.leased(p.Node)
 	if tooLate && slices.ContainsFunc(ls.st.OrderedRecords(), named) {
 		ls.log(platform.LevelWarning, "",

@@ -1,3 +1,12 @@
+// This file uses these terms:
+//
+//   - A record is what the cluster has agreed on about a service. Its epoch grows with each task, such as a start.
+//   - A part is one of the types that make up Core, such as jobRunner or worker.
+//   - In a step, Core takes one event, and collects actions for the daemon in tb.out. The action Save writes to disk.
+//   - A job is an operation on the tree of a service's resources that is under way on this node.
+//   - The agenda lists the services that the present step has to look at.
+//   - A successor is a node that was chosen in advance to take a service over.
+
 package executor
 
 import (
@@ -23,11 +32,11 @@ type serviceTable struct {
 	*node
 
 	locals map[string]*localService
-	sorted []*localService // It caches all, and is nil when it has to be made again.
+	sorted []*localService // This caches the result of all. It is nil when it has to be made again.
 
-	saved   []api.SavedService // They are those of the last Save.
+	saved   []api.SavedService // These are the services of the last Save.
 	unsaved bool               // The present step may need a Save.
-	saveAt  int                // It is the place of that Save among the actions.
+	saveAt  int                // This is the index of that Save among the actions.
 
 	// instances are this node's instances, and dependents are the services that need others on this node. Both keep
 	// those that have left the configuration.
@@ -39,15 +48,15 @@ type serviceTable struct {
 	inOutage []*localService
 }
 
-// localService is what this node knows about a service on its own host. What several parts change is in
-// local.Service and localInstance, and changes only by their transitions. Each other field belongs to the part that
-// its comment names: all parts may read it, and only that one writes it.
+// localService is what this node knows about a service on its own host. The fields that several parts change are in
+// local.Service and localInstance, and change only through the methods of those. Each other field belongs to the part
+// that its comment names: all parts may read it, and only that one writes it.
 type localService struct {
 	local.Service
 	localInstance // instance.go
 
 	needs          []string    // serviceTable: the services that must run here as long as this one does
-	leftOutFor     string      // reportQueue: what the agent said whose start has left a subtree out
+	leftOutFor     string      // reportQueue: the agent's reason for a subtree that a start has left out
 	hold           deadline    // reportQueue: from when on good checks prove that a start or a repair has held
 	catchUp        deadline    // replicator: how long a stop waits for the next synchronous standby
 	notified       notified    // notifier
@@ -55,8 +64,8 @@ type localService struct {
 	unchecked      unchecked   // jobRunner
 	outage         outage      // jobRunner
 	verdict        verdict     // worker: the last failure of the whole service
-	outlastedIn    uint64      // worker: the epoch that the end of the last outage has begun
-	repairedIn     uint64      // worker: the epoch that a repair in place has begun, until it has held
+	outlastedIn    uint64      // worker: the epoch that began when the last outage ended
+	repairedIn     uint64      // worker: the epoch that began with a repair, until that has held
 	probeStartedAt time.Time   // prober: when the last probe for a virtual machine began
 	probeRound     *probeRound // prober: the last probes for a refresh, or nil
 	takeover       *takeover   // successors: the start that this node has made as a successor, or nil
@@ -103,8 +112,8 @@ func (tb *serviceTable) all() []*localService {
 // isGuest reports whether the service is a virtual machine, which may come to this node without a start.
 func (l *localService) isGuest() bool { return l.Tree() != nil && l.Tree().KeepOnAdd() }
 
-// stepFor returns the agent call that the job of a service is at, if that job has one of some purposes, or nil. l may
-// be nil.
+// stepFor returns the agent call that the service's job is waiting for, or the first of several. It returns nil unless
+// the job has one of the purposes. l may be nil.
 func (l *localService) stepFor(purposes ...purpose) *resource.Step {
 	if l == nil || !l.job.isFor(purposes...) {
 		return nil
@@ -121,7 +130,7 @@ func (l *localService) recordRemoved() {
 	l.handover, l.notified, l.catchUp = handover{}, notified{}, deadline{}
 }
 
-// save records which services may be running here, before the actions that follow.
+// save asks for a Save of the services that may be running here, ahead of the actions that follow. insertSave adds it.
 func (tb *serviceTable) save() {
 	if !tb.unsaved {
 		tb.unsaved, tb.saveAt = true, len(tb.out)
@@ -139,7 +148,7 @@ func (tb *serviceTable) insertSave() {
 	var kept []api.SavedService
 	for _, l := range tb.all() {
 		if l.PossiblyRunning() {
-			changing := l.job.isFor(forUpdate) // parts of it are stopped
+			changing := l.job.isFor(forUpdate) // A new configuration has some of its resources stopped.
 			kept = append(kept, api.SavedService{Name: l.Name(), Started: l.Started() && !changing, Epoch: l.Epoch()})
 		}
 	}
@@ -149,7 +158,7 @@ func (tb *serviceTable) insertSave() {
 	}
 }
 
-// nextDue adds the times at which the service needs attention.
+// nextDue adds the times at which the service needs attention to next. Status checks count only if checks is true.
 func (l *localService) nextDue(next *earliest, now time.Time, checks bool) {
 	idle := l.Started() && l.job == nil
 	wantsCheck := checks && !l.CheckDueAt().IsZero()
@@ -160,7 +169,7 @@ func (l *localService) nextDue(next *earliest, now time.Time, checks bool) {
 		return
 	}
 	for _, r := range l.job.runs {
-		if r.id == 0 && r.retryAt.After(now) {
+		if r.id == 0 && r.retryAt.After(now) { // A call has no id while it waits.
 			next.add(r.retryAt)
 		}
 	}
@@ -218,13 +227,13 @@ func (tb *serviceTable) check(ev Check) {
 func (tb *serviceTable) noteAffected(effects state.Effects) {
 	r := effects.SoleAffected
 	switch {
-	case effects.NoneAffected:
+	case effects.NoneAffected: // The only exceptions are the services whose successors have resigned.
 		for _, r := range effects.Resigned {
 			if tb.involved(r) {
 				tb.agenda.touch(tb.get(r.Name))
 			}
 		}
-	case r == nil:
+	case r == nil: // Any service may be affected.
 		tb.agenda.all = true
 	case tb.involved(r): // It has no relations, so no other service waits for it.
 		tb.agenda.touch(tb.get(r.Name))

@@ -12,13 +12,19 @@ import (
 // A ring is one membership of corosync, and each new ring has a higher number. A view lists the rgmanagers in the
 // group. A node that has left is "safe" when fenced knows that it is off, or that it has left cleanly. A node is
 // "proven off" when fenced knows that it is off although corosync still counts it as a member.
+//
+// A report that a node is safe (NodeSafe) is of one of three kinds. Without flags, the node is off. With Left, it has
+// left the fence domain cleanly. With Left and Idle, only its rgmanager has ended, with all services stopped.
+//
+// The engine reports the members, the view and the quorum in separate events, each with its ring. One of them may
+// thus be ahead of the others, which is why the rings are compared here.
 
 // engineView is what the cluster engine has reported to this node.
 type engineView struct {
 	view    cluster.View     // of the group
 	gone    []cluster.Change // why members left the group, newest last
 	members []cluster.NodeID // of the cluster, as of ring
-	ring    uint64
+	ring    uint64           // the number of the cluster's last ring, which need not be that of view
 	quorum  cluster.Quorum
 	lost    bool // the engine ended or stopped answering
 }
@@ -114,7 +120,7 @@ func (lk *link) noteSafe(ev NodeSafe) {
 // noteProvenOff records or withdraws fenced's proof that a member of the ring is off.
 func (lk *link) noteProvenOff(ev MemberProvenOff) {
 	lk.offProofs[ev.Node] = ev
-	if ev.Ring == 0 {
+	if ev.Ring == 0 { // This withdraws the proof.
 		delete(lk.offProofs, ev.Node)
 	}
 }

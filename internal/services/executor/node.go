@@ -9,7 +9,8 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// node is the condition of this process, which every part must know before it acts. Every part embeds it.
+// node is the condition of this process. The Core is made of parts, such as joiner and worker. Each must know that
+// condition before it acts, and so embeds node. A step is the handling of one event.
 //
 // All parts read these fields, but few change them:
 //
@@ -29,8 +30,9 @@ type node struct {
 	agenda    agenda
 }
 
-// MayAct reports, after a Step, whether agents may start something now. That needs a current state, quorum, and proof
-// of membership since the last pause. The actions of that Step have killed whatever must no longer run.
+// MayAct reports, after a Step, whether agents may start something now. That needs an up-to-date copy of the
+// replicated state, quorum, and proof of membership since the last pause (as of a suspended virtual machine). The
+// actions of that Step have killed whatever must no longer run.
 func (nd *node) MayAct() bool {
 	interrupted := nd.pause.active || nd.emergency.active()
 	return nd.current() && nd.quorate() && !interrupted
@@ -44,7 +46,8 @@ func (nd *node) maySend() bool {
 	return nd.current() && !nd.engine.lost && !nd.shutdown.left
 }
 
-// nameHere returns the name that a service of cluster.conf has on this node.
+// nameHere returns the name that a service of cluster.conf has on this node. A service that runs on several nodes (a
+// clone) has an instance with its own name on each.
 func (nd *node) nameHere(n *resource.Node) string {
 	if n.Instances() == 0 {
 		return n.ID()
@@ -56,13 +59,15 @@ func (nd *node) nameHere(n *resource.Node) string {
 	return resource.InstanceName(n.ID(), name)
 }
 
-// rebootIfUnstoppable reboots this node if it cannot stop a service of another node.
+// rebootIfUnstoppable is called when a service could not be stopped here. If this node is not its owner, it reboots,
+// so that the service does not run twice. That is not necessary for a service that waits for a person, unless this
+// node is its successor (and so may have started it on its own) and the cluster does not know of the failed stop.
 func (nd *node) rebootIfUnstoppable(l *localService) {
 	r := nd.st.Records[l.Name()]
 	if r == nil || r.Owner == nd.self.Node {
 		return
 	}
-	unreported := r.Successor == nd.self.Node && r.StopFailedOn != nd.self.Node // nobody knows that it is stuck here
+	unreported := r.Successor == nd.self.Node && r.StopFailedOn != nd.self.Node
 	leftToPerson := r.State == api.ServiceFailed || r.State == api.ServiceDisabled
 	if leftToPerson && !unreported {
 		return // No other node starts it.
@@ -94,8 +99,9 @@ func (a *agenda) note(ev Event) {
 		StopProgressed:
 		return
 	case Engine:
+		// Which services a message concerns is known only when it is applied, so replicaAdapter notes those.
 		_, message := ev.Event.(cluster.Message)
-		a.all = a.all || !message // for a message, the methods of replicaAdapter decide
+		a.all = a.all || !message
 	default:
 		a.all = true
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// NotifyLimit is how long a task waits until the other instances have heard of it. Ours: the timeout of notify in the
-// metadata of the agent ocf, and as much again for an agent that was running.
+// NotifyLimit is how long a task waits until the other instances have heard of it. Our choice: the timeout of notify
+// in the metadata of the agent ocf, and as much again for an agent call that has to end first.
 const NotifyLimit = 2 * time.Minute
 
 // notifier runs the action notify of OCF agents, by which the instances of a clone hear that another one starts, stops
@@ -20,6 +20,9 @@ const NotifyLimit = 2 * time.Minute
 //
 // The task that a notification announces waits until every living node has answered it, but no longer than
 // NotifyLimit. A node answers even if its instance is not running.
+//
+// A task is one start, stop or similar piece of work on a service, and the service's epoch identifies it. Every node
+// gets each state.Notice. One with Post set follows its task, so nobody answers or waits for it.
 type notifier struct {
 	*node
 	services  *serviceTable
@@ -28,11 +31,12 @@ type notifier struct {
 
 // notified are the answers that a task of this node waits for.
 type notified struct {
-	epoch   uint64
-	missing []awaitedAnswer
-	until   time.Time
+	epoch   uint64          // It identifies the task.
+	missing []awaitedAnswer // These answers have yet to come.
+	until   time.Time       // The task goes on without them then.
 }
 
+// awaitedAnswer is the answer of one node to a notice for one clone.
 type awaitedAnswer struct {
 	clone string
 	node  cluster.NodeID
@@ -54,12 +58,15 @@ func (nt *notifier) takeNotice(n state.Notice) {
 	}
 	l := nt.services.instanceOf(n.Clone)
 	if l == nil {
-		l = &localService{}
+		l = &localService{} // This node has no instance. The stand-in is not started, so the sequence only answers.
 	}
+	addNotice := func(facts *resource.Instance) { facts.Notice = &n.Notice }
+	// The function runs later, as a coroutine, and each call in it waits for its agent. The answer does not depend on
+	// their results.
 	nt.sequences.add(&sequence{instance: l, may: nt.MayAct}, func(seq *sequence) {
 		if l.Started() {
-			for _, x := range l.Tree().Notified() {
-				seq.call(x, resource.ActionNotify, func(facts *resource.Instance) { facts.Notice = &n.Notice })
+			for _, res := range l.Tree().Notified() {
+				seq.call(res, resource.ActionNotify, addNotice)
 			}
 		}
 		if !n.Post && nt.maySend() {
@@ -75,7 +82,8 @@ func (nt *notifier) takeNotified(from cluster.Member, m state.NotifiedMsg) {
 	}
 }
 
-// awaitsNotified reports whether a task waits until the other instances have heard of it.
+// awaitsNotified reports whether the task of r still waits for answers, and if so asks to be called again when its
+// time is up. It gives up on nodes that have failed, and on all nodes after NotifyLimit.
 func (nt *notifier) awaitsNotified(l *localService, r *state.Record) bool {
 	w := &l.notified
 	w.missing = slices.DeleteFunc(w.missing, func(a awaitedAnswer) bool { return !nt.st.Node(a.node).Alive() })

@@ -12,10 +12,15 @@ import (
 )
 
 // This file says what the clients of a service meet, as far as this node can tell. It decides nothing.
+// The observations go into the record of each service's availability, so their causes are in the past tense.
+//
+// The "Seen" conditions are what this node knows. PresumedDown is a guess, because this node may be the one that is
+// cut off. A "clone" runs as several instances, each with a record of its own, and a separate service promotes one of
+// them to be the primary. A "successor" starts the service of a node that is proven off, before the state says so.
 
 // CanObserve reports whether this node has a current view of the services, or else knows that it has no quorum.
 func (rr *reporter) CanObserve() bool {
-	switch {
+	switch { // There is no view before the first configuration, without corosync, or after this node has left.
 	case rr.st.Policy.Version == 0, rr.engine.lost, rr.shutdown.left:
 		return false
 	case !rr.hasQuorum():
@@ -57,6 +62,7 @@ func (rr *reporter) observeService(r *state.Record) availability.Observation {
 	clone := rr.st.PolicyOf(r).InstanceOf
 	if clone == "" {
 		o := rr.observeRecord(r)
+		// A new service may be moved on trial. Its availability counts only from the end of that.
 		o.OnTrial = api.Requester(r.Serving.From.By).IsTrial()
 		return o
 	}
@@ -125,7 +131,7 @@ func (rr *reporter) observeRecord(r *state.Record) availability.Observation {
 		o.Condition, o.Cause = availability.Rechecking, "the cluster was checking where it is running"
 	case r.State == api.ServiceStarted, r.State == api.ServiceMigrating, rr.stopWaits(r):
 		return rr.observeRunning(r)
-	case r.State == api.ServiceDisabled:
+	case r.State == api.ServiceDisabled: // If a person had disabled it, stoppedOnPurpose would have applied.
 		o.Condition, o.Cause = api.SeenDown, "its recovery policy disabled it after a failure"
 	case r.IsNew(), r.State == api.ServiceStarting && r.FailureReason == "":
 		o.Condition, o.Cause = availability.Starting, "it had not started yet"
@@ -143,7 +149,8 @@ func (rr *reporter) stopWaits(r *state.Record) bool {
 	return rr.st.Constraints.Blocker(r) != nil || rr.st.Pairs.AwaitsSyncStandby(r)
 }
 
-// stoppedOnPurpose is false for a service that its recovery policy has disabled.
+// stoppedOnPurpose reports whether an administrator wants a service to be stopped. It is false for one that its
+// recovery policy has disabled after a failure.
 func (rr *reporter) stoppedOnPurpose(r *state.Record) bool {
 	switch r.State {
 	case api.ServiceDisabled:
@@ -155,12 +162,15 @@ func (rr *reporter) stoppedOnPurpose(r *state.Record) bool {
 	return r.State == api.ServiceStopping && r.StopsForGood()
 }
 
-// observeRunning returns the condition of a service whose resources have been started.
+// observeRunning returns the condition of a service whose resources have been started. It is SeenDown unless a case
+// below sets another one.
 func (rr *reporter) observeRunning(r *state.Record) availability.Observation {
 	s, o := rr.st, availability.Observation{Service: r.Name, Condition: api.SeenDown}
+	// g has only what its method Unhealthy needs to put a failing health check into words.
 	g := api.Service{State: api.ServiceStarted, OwnerName: s.NodeName(r.Owner), Health: s.HealthChecks.Of(r)}
 	passes := g.Health.State == api.HealthPassing || g.Health.State == api.HealthUnknown
 	o.WorksHere = r.Owner == rr.self.Node && passes
+	// The task "convalesce" repairs some resources of a service that stays started.
 	repairing := r.Task == record.TaskConvalesce && r.Repair == record.RepairFailed
 	switch standby, step := s.Pairs.BlockingStandby(r), rr.updateStep(r); {
 	case g.Health.State == api.HealthFailing && r.HealthCheck.Report.Inconclusive:

@@ -21,13 +21,18 @@ import (
 // An "outage" is the time in which a service waits out such a fault. A "review" repeats a failed check when the stop
 // that follows from it comes late, because the fault may be over by then. The epoch of a service is a number that the
 // state increases with each new task.
+//
+// A job is one pass over the resources of a service, and its purpose says what it is for. forStatus is the regular
+// check, and forReview is a review. forProbe looks for a service that should not be running here. forAdopt checks one
+// that an earlier rgmanager has left running. forWatch is a check while this process has no protocol version in common
+// with the others, and so has no replicated state.
 
 // These are our choice.
 const (
 	// recheckAfter is the pause before a check that has neither passed nor failed is repeated.
 	recheckAfter = 250 * time.Millisecond
 	// freshFor is how long a failed check is reason enough for a stop. The group answers within milliseconds, unless
-	// the ring stands still.
+	// corosync is waiting for a silent node.
 	freshFor = time.Second
 )
 
@@ -85,7 +90,7 @@ func (jr *jobRunner) tolerance(j *job) time.Duration {
 	return jr.conf.current.Config.Totem.Token
 }
 
-// stranded reports whether the owner waits for a resource without a limit, because a stop would help nobody.
+// stranded reports whether the owner should wait for a resource without a limit, because a stop would help nobody.
 func (jr *jobRunner) stranded(j *job, n *resource.Node) bool {
 	r := jr.st.Records[j.service.Name()]
 	if j.purpose != forStatus || !jr.owns(r) {
@@ -94,7 +99,8 @@ func (jr *jobRunner) stranded(j *job, n *resource.Node) bool {
 	return jr.st.Placer.Stranded(r, state.OneLine(n.ID()))
 }
 
-// leftAlone reports whether a service is frozen or in maintenance mode. It needs no current state.
+// leftAlone reports whether a service is frozen or in maintenance mode. It goes by this node's saved settings, so it
+// works without the replicated state.
 func (jr *jobRunner) leftAlone(l *localService) bool {
 	return jr.disk.settings.Get(state.SettingFrozen, l.Name()).On ||
 		jr.disk.settings.Get(state.SettingMaintenance, "").Until > jr.clusterNow()
@@ -120,7 +126,7 @@ func (jr *jobRunner) mayRepair(j *job, n *resource.Node, afterOutage bool) resou
 	return resource.RepairNow
 }
 
-// noteOutage takes a check or a repair that has failed, and logs the beginning of an outage.
+// noteOutage begins an outage if a check or a repair has failed with a transient fault that may be waited out.
 func (jr *jobRunner) noteOutage(j *job, failed *resource.Step) {
 	l := j.service
 	if failed.Fault != resource.Transient || jr.tolerance(j) == 0 {
@@ -231,6 +237,7 @@ func (wk *worker) reviewDone(j *job, res resource.Result) {
 	if res != 0 || !wk.owns(r) { // res has a bit for each kind of failure.
 		return
 	}
+	// The stop must still be the task that the failed check has caused, which raised the epoch by one.
 	if r.Epoch == j.epoch+1 && wk.st.RecoveryMayBeCanceled(r) {
 		l.BeginTask(r.Epoch)
 		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays})

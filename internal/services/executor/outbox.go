@@ -9,20 +9,20 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// outbox is the context of the present step: its time, and the actions that it has produced so far. It is the lowest
-// part, and every other part embeds it through node.
+// outbox is the context of the present step, which is the handling of one event: its time, and the actions that it has
+// produced so far. Core is made of parts, such as worker and housekeeper, which all share one outbox by embedding it.
 //
 // The daemon carries out the actions in the order in which they were added. So whatever must be on the disk before an
 // agent runs, or before the others hear of it, is added first. Once exited is set, Core takes no further step.
 type outbox struct {
 	opt    Options
 	self   cluster.Member
-	now    time.Time // It is the time of the present step.
-	out    []Action  // They are the result of the present step.
-	exited bool      // An Exit or a HardDown was added.
+	now    time.Time // when the present step began
+	out    []Action  // the result of the present step
+	exited bool      // whether an Exit or a HardDown has been added
 	// lastRunID is the ID of the newest RunAgent. All parts share the series, so an ID names one run.
 	lastRunID uint64
-	// timerAt is when the last Timer is due.
+	// timerAt is when the most recently requested Timer fires.
 	timerAt time.Time
 }
 
@@ -71,7 +71,8 @@ func (ob *outbox) reached(t time.Time) bool {
 	return false
 }
 
-// requestStep makes sure that there is a step no later than at a time in the future.
+// requestStep makes sure that there is a step at t or earlier. t must be in the future. It adds a Timer unless one is
+// pending that fires by then. After such an earlier step, the caller has to ask again.
 func (ob *outbox) requestStep(t time.Time) {
 	if at := ob.timerAt; !at.After(ob.now) || t.Before(at) {
 		ob.timerAt = t

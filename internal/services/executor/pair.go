@@ -24,6 +24,12 @@ import (
 //  4. A pair is on the primary's disk before the primary acts on it.
 //  5. A primary that has named witnesses (other nodes that can confirm the standby's right later) goes on alone only
 //     when they have saved that. Until then, commits may wait for one of them, the fallback. See witness.go.
+//
+// The database is a clone, which is a service with an instance on each node. Throughout the file, l is the instance
+// on this node, and r is the record of the role: the service that promotes one instance, and whose owner is thus the
+// primary. A pair is kept in three places, which may differ for a while. rp.disk.pair is the newest one that this node
+// knows. pairOnDisk says that it has been saved, and pairUnsent that the replicated state, rp.st, still lacks it.
+// rp.reached reports whether a time has come, and otherwise schedules a step for then.
 
 // All these limits are our choice.
 const (
@@ -106,7 +112,7 @@ func (rp *replicator) advance() {
 		rp.sendReceipt(r)
 	}
 	for _, l := range rp.services.instances {
-		roles := rp.st.Promoters(l.clone)
+		roles := rp.st.Promoters(l.clone) // If there are several, they are alike, so the first stands for all.
 		synchronous := len(roles) > 0 && rp.st.PolicyOf(roles[0]).Synchronous() == l.clone
 		if synchronous && !rp.shutdown.left {
 			rp.advanceInstance(l, roles[0])
@@ -114,15 +120,15 @@ func (rp *replicator) advance() {
 	}
 }
 
-// advanceInstance takes the next step for a synchronous instance. r is the record of the service that promotes the
-// instance, and own that of the instance itself.
+// advanceInstance takes the next step for a synchronous instance. own is the record of the instance, and role is this
+// node's part of the service r, or nil.
 func (rp *replicator) advanceInstance(l *localService, r *state.Record) {
 	own, role := rp.st.Records[l.Name()], rp.services.locals[r.Name]
 	if !l.Promoted() && !rp.sequences.has(l) {
 		rp.rollBack(l, r)
 	}
 	switch {
-	case r.Finishing: // A switchover goes on during maintenance mode, so a follow will be needed.
+	case r.Finishing: // A switchover ends in spite of maintenance mode, so standbys must follow the new primary.
 		l.owesFollow = true
 	case l.Promoted():
 		l.owesFollow = false
@@ -139,7 +145,7 @@ func (rp *replicator) advanceInstance(l *localService, r *state.Record) {
 	}
 	busy := l.job != nil && l.job.purpose != forStatus
 	switch {
-	case busy, l.CheckFailed(), rp.shutdown.keepServices:
+	case busy, l.CheckFailed(), rp.shutdown.keepServices: // keepServices leaves it to the next process.
 		return
 	case l.Promoted():
 		if role != nil && role.Started() {
@@ -163,10 +169,10 @@ func (rp *replicator) sendPair(l *localService, r *state.Record) {
 	}
 	switch a := l.appointing; {
 	case pair.Primary != rp.st.NodeName(rp.self.Node) && !rp.disk.pairOnDisk(l.clone):
-		return
-	case a == nil || a.Pair != pair:
+		return // It names another primary, and is not saved yet.
+	case a == nil || a.Pair != pair: // It appoints no standby, so it only informs the others.
 		rp.broadcast(state.PairMsg{Op: state.PairSaved, Pair: pair})
-	case rp.disk.pairOnDisk(l.clone):
+	case rp.disk.pairOnDisk(l.clone): // It gives a standby its right.
 		rp.broadcast(*a)
 	}
 }
@@ -299,6 +305,8 @@ func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state
 	if l.misses < missesToRevoke { // The present standby stays a candidate, however far it lags.
 		fit = append(fit, resource.Follower{Node: present})
 	}
+	// Standbys that have recently failed to catch up are considered only if no other one will do. The present standby
+	// and the target of a switchover are exempt from that.
 	promising := slices.DeleteFunc(slices.Clone(fit), func(f resource.Follower) bool {
 		exempt := f.Node == present || f.Node == rp.st.NodeName(r.Target)
 		return rp.now.Before(l.backoffUntil[f.Node]) && !exempt
@@ -310,7 +318,8 @@ func (rp *replicator) wantedSyncStandby(l *localService, r *state.Record) *state
 	return rp.st.Node(id)
 }
 
-// synchronous returns the synchronous resource of an instance. The validator allows only one.
+// synchronous returns the synchronous resource of an instance, or the top of its tree if it has none. The validator
+// allows only one.
 func (l *localService) synchronous() *resource.Node {
 	all := l.Tree().Promotables()
 	if i := slices.IndexFunc(all, (*resource.Node).Synchronous); i >= 0 {
@@ -470,6 +479,7 @@ func (rp *replicator) answerStall(l *localService, r *state.Record) {
 	rp.sequences.add(rp.sequences.routine(l), func(seq *sequence) {
 		end := seq.call(l.synchronous(), "status", nil)
 		l.answerAt = rp.now.Add(answerEvery)
+		// A disk that has just come back does not count yet: that of the primary may be about to come back too.
 		works := end.Report.Health != nil && !rp.now.Before(l.health.stalledAt.Add(resumeGrace))
 		if works && rp.MayAct() {
 			rp.broadcast(state.HealthMsg{Service: l.clone, Health: rp.health.healthOf(l), Stall: stall})

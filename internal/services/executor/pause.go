@@ -14,24 +14,23 @@ import (
 // resource until the ping has come back. Messages arrive in an agreed order, so by then the node has also heard of any
 // change of the membership.
 
-// Times of a Core.
 const (
-	// DefaultPause is half of corosync's shortest sensible token with some
-	// nodes, 3 s. Our choice.
+	// DefaultPause is the gap between two steps that counts as a pause. Our choice: half of 3 s, which is the shortest
+	// sensible token timeout of corosync with several nodes.
 	DefaultPause = 1500 * time.Millisecond
-	// TickEvery is how often a Tick must come at least, with the default pause.
-	// Our choice: well below DefaultPause.
+	// TickEvery is the longest time between two Tick events, which keep an idle core stepping. Our choice: well below
+	// DefaultPause.
 	TickEvery = 500 * time.Millisecond
 	// shortestPause keeps a busy host from taking each of its hiccups for a
 	// pause. Our choice: half of cman's shortest consensus, 200 ms.
 	shortestPause = 100 * time.Millisecond
 )
 
-// PauseFor is Options.Pause for a configuration: half of the shortest time
-// after which others may go on without a node that they do not hear of. That is
-// the token in a cluster at rest, the consensus time when another node is just
-// joining or leaving, and a cycle of the quorum disk, whose votes may count for
-// others then. Ours; between 100 ms and DefaultPause.
+// PauseFor returns the gap that counts as a pause with a configuration (Options.Pause), between shortestPause and
+// DefaultPause. It is half of the shortest time after which the others may go on without a silent node.
+//
+// That time is the token timeout in a cluster at rest, and the consensus timeout while another node joins or leaves.
+// With a quorum disk it may be one cycle of that disk, after which its votes can count for others.
 func PauseFor(c *config.Config) time.Duration {
 	limit := 2 * DefaultPause
 	for _, t := range []time.Duration{c.Totem.Token, c.Totem.Consensus} {
@@ -45,8 +44,7 @@ func PauseFor(c *config.Config) time.Duration {
 	return max(limit/2, shortestPause)
 }
 
-// TickFor is how often a Tick must come for a pause to be told from the time
-// between two of them.
+// TickFor returns how often a Tick must come, so that the ordinary gap between two ticks is not taken for a pause.
 func TickFor(pause time.Duration) time.Duration { return min(TickEvery, pause/3) }
 
 // pauseGuard keeps a node from acting after it was paused. The cluster may have gone on without it, so it first sends
@@ -74,18 +72,19 @@ func (d *pauseGuard) resolve(now time.Time) {
 // measured with it, because nothing could make progress during a pause. Leases are not: others go on counting them.
 func (nd *node) runTime() time.Time { return nd.now.Add(-nd.pause.total) }
 
-// expired is like reached, for a time of runTime.
+// expired reports whether a time of runTime has come. If not, it schedules a step for that moment, as reached does.
 func (nd *node) expired(limit time.Time) bool { return nd.reached(limit.Add(nd.pause.total)) }
 
 // detectPause keeps the node from acting if too much time has passed since the last step.
 func (nd *node) detectPause(now time.Time) {
+	// Awake is set only in a simulation, which sends no regular ticks, and says itself whether the node was paused.
 	awake := nd.opt.Awake != nil && nd.opt.Awake()
 	longGap := !nd.pause.lastStepAt.IsZero() && now.Sub(nd.pause.lastStepAt) > nd.opt.Pause
 	if longGap && !awake {
 		nd.pause.active = true
 		nd.pause.pauses++
 		nd.pause.total += now.Sub(nd.pause.lastStepAt)
-		delete(nd.inFlight, "ping")
+		delete(nd.inFlight, "ping") // A ping from before this pause proves nothing, so a new one must be sent.
 		if nd.conf.current != nil && nd.conf.current.Config.Quorumd != nil {
 			// The votes of the disk may count for others by now. A node that has
 			// quorum through them alone gets its ping back in any case, so it

@@ -12,17 +12,17 @@ import (
 
 // Plan is a forecast of what would happen after an event.
 type Plan struct {
-	// Event is the event in other words.
+	// Event describes the event in words, such as "n1 fails".
 	Event string
 	// Decisions are those that would be made, in order.
 	Decisions []state.Decision
-	// Services are those whose state or owner would be another one, as they
-	// are and as they would be.
+	// Before and After have the services whose state or owner would change, as they are and as they would be. A
+	// service has the same index in both.
 	Before []api.Service
 	After  []api.Service
-	// Assumed is on what conditions.
+	// Assumed says on what conditions the forecast holds.
 	Assumed string
-	// Result is the answer to a request, and Reason says why it would fail.
+	// Result is the answer if the event is a request, such as a move. Reason says why that would fail.
 	Result, Reason string
 	// Others are the running services that the event interrupts besides those that it is about.
 	Others []api.Interrupted
@@ -38,11 +38,12 @@ func (rr *reporter) Plan(event string, now time.Time) (*Plan, error) {
 		Event: f.Event, Decisions: f.Decisions, Assumed: f.Assumed, Result: f.Result, Reason: f.Reason,
 		Others: f.Others,
 	}
+	// The time only decides whether a failure is too old to be shown. With the zero time, none is.
 	p.compare(rr.serviceStatuses(rr.st, rr.clock.Now()), rr.serviceStatuses(f.After, time.Time{}))
 	return p, nil
 }
 
-// compare lists the services whose state or owner differs.
+// compare sets Before and After to the services whose state or owner differs. before must be sorted by name.
 func (p *Plan) compare(before, after []api.Service) {
 	for _, a := range after {
 		i, found := slices.BinarySearchFunc(before, a, byName)
@@ -63,9 +64,9 @@ func (rr *reporter) Depart(d whatif.Departure, now time.Time) whatif.Forecast {
 // StateSnapshot returns the replicated state for a state.Forecaster.
 func (rr *reporter) StateSnapshot() []byte { return rr.st.ForecastSnapshot() }
 
-// ForecastChange says what a change from old to next would do to the services in the state of a snapshot. stopped are
-// the services of cluster.conf that are stopped first. now is a cluster time. No core may be using the sets
-// of old and next.
+// ForecastChange says what a change of the configuration from old to next would do to the services. snapshot is the
+// result of StateSnapshot. stopped names the services that are stopped before the change. now is on the clock that the
+// members share. The resource sets are modified, so they must not be those that rgmanager is working with.
 func ForecastChange(snapshot []byte, old, next Config, stopped []string, now time.Time) (api.ChangeForecast, error) {
 	var f api.ChangeForecast
 	st, err := state.Restore(snapshot, state.Version)
@@ -73,15 +74,18 @@ func ForecastChange(snapshot []byte, old, next Config, stopped []string, now tim
 		return f, err
 	}
 	change := state.Change{Policy: state.NewPolicy(next.Config, next.Set), Stopped: stopped}
-	resource.Inherit(old.Set, next.Set)
-	trees, abandoned := make(map[string]*resource.Node, len(next.Set.Tree)), map[string]bool{}
+	resource.Inherit(old.Set, next.Set) // After this, Continues tells which services need no restart.
+	trees := make(map[string]*resource.Node, len(next.Set.Tree))
+	// abandoned marks the services that leave the configuration but keep running, so the change has no effect on them.
+	abandoned := map[string]bool{}
 	for _, n := range next.Set.Tree {
 		trees[n.ID()] = n
 	}
 	for _, was := range old.Set.Tree {
 		n := trees[was.ID()]
-		abandoned[was.ID()] = n == nil && was.KeepOnDelete() // as in refreshTree
-		if n != nil && !n.Continues(was) {                   // as in beginUpdate
+		// These two conditions must match those of the real change, in refreshTree and beginUpdate.
+		abandoned[was.ID()] = n == nil && was.KeepOnDelete()
+		if n != nil && !n.Continues(was) {
 			change.Restarted = append(change.Restarted, was.ID())
 		}
 		if slices.ContainsFunc(st.RecordsOf(was.ID()), func(r *state.Record) bool { return r.Owner != 0 }) {

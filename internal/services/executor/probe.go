@@ -12,15 +12,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// ProbeLimit is how long a member may probe for a virtual machine before it counts as not found. It is rgmanager's
-// limit for an answer.
+// ProbeLimit is how long a member may probe for a virtual machine before it counts as not found. The original
+// rgmanager waits that long for an answer.
 const ProbeLimit = 10 * time.Second
 
 // prober finds out whether a service is running on this node when the state asks for that. This file probes for a
 // virtual machine before it is started elsewhere. refresh.go probes all resources of a service after maintenance.
 //
-// Each epoch of a record is probed once. A probe starts nothing, and it stops something only when a refresh has
-// decided so.
+// A probe is made once for each epoch of a record, a counter that grows with each new task. A probe starts nothing,
+// and it stops something only when a refresh has decided so.
 type prober struct {
 	*node
 	services  *serviceTable
@@ -34,9 +34,9 @@ type prober struct {
 	refreshing []*localService
 }
 
-// unprobedNodes returns the members of the cluster that have no working rgmanager, if the service is a virtual
-// machine. It may have been moved there by hand, and nobody can be asked. Those nodes were known to run nothing, so it
-// is started, and the log says so.
+// unprobedNodes returns the members of the cluster that could not be probed for a virtual machine, because they have
+// no working rgmanager. For other services it returns nil. Those nodes were known to run nothing, so the start goes
+// ahead. But the machine may have been moved there by hand, so the caller names them in the log.
 func (pb *prober) unprobedNodes(r *state.Record) (out []cluster.NodeID) {
 	if !pb.st.PolicyOf(r).Migratory {
 		return nil
@@ -49,9 +49,9 @@ func (pb *prober) unprobedNodes(r *state.Record) (out []cluster.NodeID) {
 	return out
 }
 
-// JoinLimit is how long the failure of a guest waits for rgmanagers that are
-// about to join. They join within a second or two; one that has to stop
-// services first may take longer than anybody wants to wait.
+// JoinLimit is how long the report of a failed virtual machine waits for rgmanagers that are about to join, because
+// the machine may have moved to one of their nodes. They usually join within a second or two. One that has to stop
+// services first is not waited for any longer.
 const JoinLimit = 10 * time.Second
 
 // runProbe runs the probe that the cluster has asked this node for.
@@ -60,6 +60,7 @@ func (pb *prober) runProbe(l *localService, r *state.Record) {
 		pb.runRefresh(l, r)
 		return
 	}
+	// This epoch has been probed already, or the cluster has yet to take an earlier report about the service.
 	if l.ProbeEpoch() == r.Epoch || l.HasReport() {
 		return
 	}
@@ -67,18 +68,19 @@ func (pb *prober) runProbe(l *localService, r *state.Record) {
 	l.probeStartedAt = pb.now
 	pb.probes = append(pb.probes, l)
 	if l.Tree() == nil {
-		pb.reports.reportProbe(l, r.Epoch, false) // not in this node's configuration
+		pb.reports.reportProbe(l, r.Epoch, false) // This node's configuration lacks it, so it is not found.
 		return
 	}
 	pb.jobs.begin(l, resource.StatusInquiry, forProbe, record.NoTask, "")
 }
 
-// expireProbes ends the probes that take too long.
+// expireProbes forgets the probes that began ProbeLimit ago. It abandons those that are still running, which then
+// report "not found".
 func (pb *prober) expireProbes() {
 	var late []*localService
 	pb.probes = slices.DeleteFunc(pb.probes, func(l *localService) bool {
-		// A probe that has found nothing out does not expire. That would count as "not here", and the virtual
-		// machine could be started a second time.
+		// A probe whose agent gave no usable answer is being repeated, and does not expire. That would count as "not
+		// found", and the virtual machine could be started a second time. repeating and isFor accept a nil job.
 		over := pb.now.Sub(l.probeStartedAt) >= ProbeLimit && !l.job.repeating()
 		if over {
 			late = append(late, l)

@@ -8,7 +8,7 @@ import (
 )
 
 // A query asks all members what they see on their hosts, for "haobox status" and
-// "haobox doctor". The core only carries the question and the answers: they are no part of
+// "haobox doctor". The core only carries the question and the answers: they are not part of
 // the state, and nothing is decided on them.
 
 // Query is a question to all members, or an answer. As an Event it is sent. It then
@@ -33,19 +33,20 @@ func (nd *node) QueryTargets() []cluster.NodeID {
 	return nodes
 }
 
-// sendQuery sends a question or an answer. What is for this node needs no message.
+// sendQuery sends a question or an answer. This node's own question, and its answer to that, go straight to its own
+// daemon as an Action (do). Such an answer needs no message.
 func (nd *node) sendQuery(m Query) {
 	if m.Asker == nd.self {
 		nd.do(m)
 	}
-	// From is 0 in a question, and names the answering node in an answer.
-	forOthers := m.From == 0 || m.Asker != nd.self
+	isQuestion := m.From == 0 // In an answer, From names the node that answers.
+	forOthers := isQuestion || m.Asker != nd.self
 	if forOthers && nd.maySend() {
 		nd.broadcast(state.QueryMsg(m))
 	}
 }
 
-// takeQuery hands on what has arrived for this node.
+// takeQuery hands a query from the group to the daemon, if it is meant for this node.
 func (nd *node) takeQuery(m Query) {
 	if m.From == 0 { // A question is for all but the asker, which has had it from sendQuery.
 		if m.Asker != nd.self {

@@ -14,7 +14,8 @@ import (
 // thing that is missing is a "shortfall". Every node keeps checking the services that it may have to take over, and
 // tells the group, so that a fault shows before a failover needs the node.
 
-// inventoriesSince is the first version of the protocol that has state.Readiness.Inventories.
+// inventoriesSince is the first version of the protocol that has state.Readiness.Inventories. These list the files,
+// accounts and packages of each application, so that the nodes can be compared.
 const inventoriesSince = 9
 
 // readinessTracker keeps what this node lacks for the services that it may have to take, and sends it to the group.
@@ -54,7 +55,8 @@ func (rt *readinessTracker) setResetDue(due bool) {
 	rt.own.ResetDue = due
 }
 
-// mayHaveToTake reports whether a failure elsewhere can bring a service to this node. An instance never moves.
+// mayHaveToTake reports whether a failure elsewhere can bring a service to this node. An instance of a clone never
+// moves. r may be nil.
 func (rt *readinessTracker) mayHaveToTake(r *state.Record) bool {
 	if r == nil || rt.conf.tree[r.Name] == nil {
 		return false
@@ -78,6 +80,7 @@ func (rt *readinessTracker) busyWith(r *state.Record) bool {
 // takeCheck takes the result of a check. For a service that could not be checked, the earlier result stays.
 func (rt *readinessTracker) takeCheck(ev ReadinessChecked) {
 	var all []api.Shortfall
+	// Take the new results for the services that were at rest here, and keep the old ones for those that were busy.
 	for _, x := range ev.Shortfalls {
 		r := rt.st.Records[x.Service]
 		checkable := rt.mayHaveToTake(r) && !rt.busyWith(r)
@@ -95,7 +98,7 @@ func (rt *readinessTracker) takeCheck(ev ReadinessChecked) {
 	next.SetFirewall(ev.Firewall)
 	next.Inventories = ev.Inventories
 	for _, x := range next.Shortfalls {
-		if x.Text != "" && !slices.Contains(rt.own.Of(x.Service), x) {
+		if x.Text != "" && !slices.Contains(rt.own.Of(x.Service), x) { // Log each shortfall only when it is new.
 			rt.log(platform.LevelWarning, x.Service, "%s", x.On(rt.opt.Name))
 		}
 	}
@@ -110,8 +113,9 @@ func (rt *readinessTracker) replace(next state.Readiness) {
 	rt.own = next
 }
 
-// send tells the others what this node lacks, unless the state has that. A start that has worked disproves what the
-// last check has found for that service.
+// send tells the others what this node lacks, unless the replicated state has that already. It first drops the
+// shortfalls of the services that run here, because their start has disproved them. The message also lists the
+// outages, which are transient faults of running services, such as a lost link.
 func (rt *readinessTracker) send() {
 	if rt.st.Version < inventoriesSince { // The state would drop them, so they would be sent again and again.
 		rt.own.Inventories = api.Inventories{}
@@ -141,16 +145,18 @@ type ServicePort struct {
 	// Service is the full name of the service. For a clone it is that of all instances.
 	Service string
 	Port    uint16
-	// Listens says that the service's own processes were seen to listen on it. A check may ask another server.
+	// Listens says that the service's own processes were seen to listen on it. Otherwise the port may be known only
+	// from a health check, which may ask another server.
 	Listens bool
 	// OnOwner is what the firewall of the node that runs the service does with the port. It is unknown for a clone.
 	OnOwner api.PortAccess
 }
 
-// PortsToCheck returns the known ports of the services that this node may run. Those of a virtual machine are not
-// the node's.
+// PortsToCheck returns the known ports of the services that this node may run, for the check of its firewall. The
+// instances of a clone share one entry for each port. Virtual machines are left out, because their ports are not the
+// node's.
 func (rr *reporter) PortsToCheck() (all []ServicePort) {
-	seen := map[ServicePort]int{}
+	seen := map[ServicePort]int{} // indexes into all
 	for _, r := range rr.st.OrderedRecords() {
 		p := rr.st.PolicyOf(r)
 		if strings.HasPrefix(r.Name, "vm:") || !rr.st.Policy.Domain(p.Domain).Allows(rr.self.Node) {
@@ -159,7 +165,7 @@ func (rr *reporter) PortsToCheck() (all []ServicePort) {
 		for _, port := range rr.Ports(r.Name) {
 			x := ServicePort{Service: cmp.Or(p.InstanceOf, r.Name), Port: port}
 			x.Listens = slices.Contains(r.HealthCheck.Report.Ports, port)
-			n := rr.st.Node(r.Owner)
+			n := rr.st.Node(r.Owner) // It is nil without an owner, and then not Alive.
 			ownerChecked := n.Alive() && !n.Readiness.Checking
 			if p.InstanceOf == "" && ownerChecked {
 				x.OnOwner = n.Readiness.Firewall.Port(r.Name, port).Access

@@ -20,6 +20,10 @@ import (
 //  3. The state corrects the record of the service. It may first ask nodes to stop leftover (stray) resources.
 //
 // The adoption of services from another cluster manager uses the same probes before this node joins.
+//
+// An instance is the copy of a clone on one node, and a resource <promote> makes the local instance the primary. A
+// sequence is a coroutine that calls agents. It takes turns with the core, so nothing here needs a lock. The epoch of
+// a record grows with each task, and so tells the rounds of a refresh apart.
 
 const (
 	// RefreshLimit is how long a node may probe for a service, unless the timeouts of its checks add up to more. It
@@ -42,10 +46,10 @@ type inventory struct {
 
 // probeRound is this node's work for one round of a refresh.
 type probeRound struct {
-	epoch     uint64 // of the record
+	epoch     uint64 // the epoch of the record for which the round was begun
 	found     probeResults
-	sequences []*sequence // those that have not ended
-	until     time.Time
+	sequences []*sequence        // those that have not ended
+	until     time.Time          // when the answer is given, even if probes are still running
 	seen      record.ProbeResult // the answer, once it has been given
 }
 
@@ -74,7 +78,8 @@ func (seq *sequence) probe(n *resource.Node) AgentEnded {
 	return seq.run(call)
 }
 
-// foundOf returns the result of the check of a resource. A <promote> runs if the local instance is promoted.
+// foundOf returns the result of the check of a resource, with Unknown set if it was not checked. A <promote> has no
+// check of its own: it counts as running if all promotable resources of the local instance are promoted.
 func (pb *prober) foundOf(found probeResults, n *resource.Node) AgentEnded {
 	if n.Promotes() == "" {
 		end, checked := found[n]
@@ -98,7 +103,7 @@ func (pb *prober) foundOf(found probeResults, n *resource.Node) AgentEnded {
 	case 0:
 		return AgentEnded{Exit: resource.ExitNotRunning}
 	case len(all):
-		return AgentEnded{}
+		return AgentEnded{} // Exit status 0 means that it is running.
 	}
 	return failure("the instance is only partly promoted")
 }
@@ -130,15 +135,16 @@ func (pb *prober) describeFailure(found probeResults, n *resource.Node) string {
 // runRefresh takes the next step toward the answer that a refresh waits for.
 func (pb *prober) runRefresh(l *localService, r *state.Record) {
 	switch s := l.probeRound; {
-	case l.HasReport():
+	case l.HasReport(): // The cluster has yet to take the last report.
 		return
 	case r.Refresh.Phase == record.RefreshClearing && l.ProbeEpoch() != r.Epoch:
+		// This is a new request to stop stray resources. BeginProbe only notes its epoch, so that it is done once.
 		l.BeginProbe(r.Epoch)
 		pb.log(platform.LevelNotice, l.Name(), "Stopping leftover resources of service %s", l.Name())
 		pb.jobs.begin(l, resource.Stop, forStray, record.NoTask, "")
-	case l.ProbeEpoch() != r.Epoch:
+	case l.ProbeEpoch() != r.Epoch: // This is a new request to probe.
 		pb.beginProbing(l, r)
-	case s == nil || s.epoch != r.Epoch:
+	case s == nil || s.epoch != r.Epoch: // No probes belong to this epoch, as during a stop of stray resources.
 		return
 	case len(s.sequences) == 0 || pb.reached(s.until):
 		pb.endProbing(l)
@@ -153,16 +159,17 @@ func (pb *prober) runRefresh(l *localService, r *state.Record) {
 // instance.
 func (pb *prober) beginProbing(l *localService, r *state.Record) {
 	if len(pb.refreshing) >= refreshWindow {
-		return
+		return // endProbing has the service looked at again when there is room.
 	}
 	s := &probeRound{epoch: r.Epoch, found: probeResults{}}
 	l.BeginProbe(r.Epoch)
 	l.probeRound = s
 	pb.refreshing = append(pb.refreshing, l)
 	var timeouts time.Duration
+	// probe starts a sequence that checks some resources of holder, which is l or an instance that l promotes.
 	probe := func(holder *localService, all []*resource.Node) {
 		for _, n := range all {
-			call, _ := n.CallFor("status")
+			call, _ := n.CallFor("status") // A resource without a check adds no time.
 			timeouts += call.Timeout
 		}
 		seq := &sequence{instance: holder, may: pb.MayAct}
@@ -238,6 +245,7 @@ func (pb *prober) learnRole(l *localService, all []*resource.Node, found probeRe
 func (pb *prober) endProbing(l *localService) {
 	if slices.Contains(pb.refreshing, l) {
 		pb.sequences.cancel(func(seq *sequence) bool { return slices.Contains(l.probeRound.sequences, seq) })
+		// If the window was full, any service may be waiting for it, so all of them are looked at.
 		pb.agenda.all = pb.agenda.all || len(pb.refreshing) >= refreshWindow
 		pb.refreshing = remove(pb.refreshing, l)
 	}
@@ -341,7 +349,7 @@ func (pb *prober) takeRefreshed(r *state.Record) {
 	switch {
 	case adopted && startedByHand:
 		l.FoundRunning()
-	case pb.owns(r):
+	case pb.owns(r): // Somebody may have repaired resources by hand, so all are checked again.
 		l.Tree().All(func(n *resource.Node) {
 			if n.State == resource.Failed { // the next check says whether it still needs a repair
 				n.NeedStop, n.NeedStart, n.Quiesce = false, false, false
@@ -349,7 +357,7 @@ func (pb *prober) takeRefreshed(r *state.Record) {
 			n.Recheck()
 		})
 		l.RequestCheck()
-	case l.PossiblyRunning() && seen == record.SeenNothing:
+	case l.PossiblyRunning() && seen == record.SeenNothing: // It was stopped by hand.
 		l.FoundStopped()
 	}
 	l.probeRound = nil

@@ -7,12 +7,13 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// The state decides what follows a failed check, even that of a subtree, because only it knows the other nodes. This
-// file reports such failures, and carries out the repairs that the state asks for.
+// The replicated state decides what follows a failed check, even that of a subtree, because only it knows the other
+// nodes. This file reports such failures, and carries out the repairs that the state asks for.
 //
 // The epoch of a service is a number that the state increases when it answers a failed check. So l.Epoch()+1 is the
 // epoch that the report being made will begin. An outage is a transient fault that the service waits out. A "lack"
-// names the subtrees that a service is running without.
+// names the subtrees that a service is running without. An independent subtree is a group of resources that can be
+// restarted while the rest of the service keeps running. The "culprit" of a job is the resource that has failed last.
 
 // statusDone reports a check that has failed, has repaired a resource, or has seen the end of an outage. All of these
 // are reports of a failed check (FailCheck), and a Code tells the state if the fault is over. Unless a case returns
@@ -23,6 +24,7 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 	switch {
 	case res&resource.Failure != 0: // The service as a whole has failed.
 		m.Recovery = j.operation.Recovery()
+		// If the resource of an outage is still down, this failure means that the outage has lasted too long.
 		m.Outage = found.Out && j.culprit == l.outage.resource
 		l.Tree().All(func(n *resource.Node) {
 			if n.ID() == j.culprit && n.IsStorage() {
@@ -30,8 +32,11 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 			}
 		})
 		wk.reports.reportFailure(l, m)
+		// If the stop that follows comes after staleAt, the check is repeated first. A slow check stays valid for as
+		// long as it took, so that repeating it at most doubles the delay.
 		l.verdict = verdict{epoch: l.Epoch(), staleAt: wk.now.Add(max(freshFor, wk.now.Sub(j.beganAt)))}
 		if m.Outage { // The cluster may decide that it goes on waiting.
+			// The failed checks are made due again, to notice the end of the outage.
 			l.Tree().RepeatFailed()
 			return
 		}
@@ -46,6 +51,7 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 		}
 		m.Code = state.CodeRecovered
 		l.FailCheck(wk.now, m)
+		// All resources are checked again when this repair has held for a while.
 		l.repairedIn = l.Epoch() + 1
 	case found.Undecided() || found.Out: // A later check will tell, and an outage goes on until then.
 		return
@@ -56,6 +62,7 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 		l.FailCheck(wk.now, m)
 	case l.outage.active(): // A transient fault is over, and the server is still the same.
 		l.FailCheck(wk.now, l.outage.report(wk.now, found))
+		// This tells the health check that the new epoch is not a new start of the server.
 		l.outlastedIn = l.Epoch() + 1
 	}
 	wk.jobs.endOutage(l)
@@ -67,8 +74,9 @@ func forReport(lack resource.Lack) resource.Lack {
 	return lack
 }
 
-// beginRepair begins the task record.TaskConvalesce. RepairAll only starts what is missing. Any other repair stops the
-// failed subtrees, and continueRepair then starts those that are not to be left out.
+// beginRepair begins the task record.TaskConvalesce. RepairAll only starts what is missing (Convalesce). Any other
+// repair stops the failed subtrees (CondStop), and continueRepair then starts those that are not to be left out
+// (CondStart). The tree is nil if this node's configuration lacks the service.
 func (wk *worker) beginRepair(l *localService, r *state.Record) {
 	if r.Repair == record.RepairAll {
 		wk.log(platform.LevelInfo, l.Name(), "Repairing %s", l.Name())
@@ -83,7 +91,8 @@ func (wk *worker) beginRepair(l *localService, r *state.Record) {
 	wk.jobs.begin(l, resource.CondStop, forTask, r.Task, "")
 }
 
-// continueRepair takes a repair from its stop to its start, and reports whether it did. Otherwise it logs the end.
+// continueRepair is called when a job of a repair has ended, and ok says that it has succeeded. After a successful
+// stop, it begins the start and returns true. Otherwise the repair is over, and it logs the result.
 func (wk *worker) continueRepair(j *job, ok bool) bool {
 	l := j.service
 	var lack resource.Lack
@@ -99,7 +108,7 @@ func (wk *worker) continueRepair(j *job, ok bool) bool {
 	case j.op == resource.CondStop && ok:
 		wk.jobs.begin(l, resource.CondStart, j.purpose, j.task, "")
 		return true
-	case !ok || lack.Retried:
+	case !ok || lack.Retried: // Retried means that a subtree is missing, and will be started again later.
 		wk.log(platform.LevelWarning, l.Name(), "Inline recovery of %s failed", l.Name())
 	default:
 		wk.log(platform.LevelNotice, l.Name(), "Inline recovery of %s complete", l.Name())
@@ -111,7 +120,8 @@ func (wk *worker) continueRepair(j *job, ok bool) bool {
 	return false
 }
 
-// withLack adds to a report what the service runs without.
+// withLack adds to a report what the service runs without. If that is to be retried, the reason is what the agent said
+// when its start failed.
 func (l *localService) withLack(m state.ReportMsg) state.ReportMsg {
 	if l.Tree() != nil {
 		m.Lack = forReport(l.Tree().Lack())

@@ -12,7 +12,8 @@ import (
 // This file tells the replicated state the results of this node's work. The epoch of a service is a number that the
 // state increases with each new task, so a report with an old epoch is out of date. A start or a repair has "held"
 // when all checks pass state.HoldTime later. The "pair" is the saved record that names the primary of a database and
-// its synchronous standby.
+// its synchronous standby. The "lack" of a service lists the independent subtrees that it is running without. To
+// "touch" a service makes the present step of the executor look at it.
 
 // reportQueue sends the results of tasks, checks and probes to the group.
 //
@@ -46,7 +47,7 @@ func (rq *reportQueue) reportFailure(l *localService, m state.ReportMsg) {
 	l.FailCheck(rq.now, m)
 }
 
-// noteLeftOut keeps for later reports why a job has left a subtree out.
+// noteLeftOut keeps the reason of a job for later reports, if the service now lacks a subtree that is to be retried.
 func (rq *reportQueue) noteLeftOut(j *job) {
 	if j.reason == "" || j.op == resource.Status {
 		return
@@ -65,11 +66,13 @@ func (rq *reportQueue) waitsForJoiners(l *localService, r *state.Record) bool {
 	return slices.ContainsFunc(rq.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined })
 }
 
+// reportProbe answers the probe of an epoch. found says that the service was found on this node.
 func (rq *reportQueue) reportProbe(l *localService, epoch uint64, found bool) {
 	l.QueueReport(state.ReportMsg{Kind: state.ReportProbed, Epoch: epoch, OK: found})
 	rq.agenda.touch(l)
 }
 
+// reportProbeResult answers the present probe with a detailed result instead of a yes or no.
 func (rq *reportQueue) reportProbeResult(l *localService, seen record.ProbeResult) {
 	l.QueueReport(state.ReportMsg{Kind: state.ReportProbed, Epoch: l.ProbeEpoch(), Code: int32(seen)})
 	rq.agenda.touch(l)
@@ -78,15 +81,16 @@ func (rq *reportQueue) reportProbeResult(l *localService, seen record.ProbeResul
 // reportOutcome tells the state what a started service runs without, and that it has held, if either is news.
 func (rq *reportQueue) reportOutcome(l *localService, r *state.Record) {
 	switch {
-	case l.HasReport():
+	case l.HasReport(): // Only one report can be pending.
 		return
 	case forReport(l.Tree().Lack()) != r.Lack:
 		l.QueueReport(l.withLack(state.ReportMsg{Kind: state.ReportPartial, Epoch: l.Epoch(), OK: true}))
 		rq.send(l, r)
-	case !r.AwaitsProof():
+	case !r.AwaitsProof(): // The state remembers no failure that a report "held" would clear.
 		return
+	// The first call in an epoch starts the hold time, and setOnce returns the same end from then on.
 	case rq.now.Before(l.hold.setOnce(r.Epoch, rq.now.Add(state.HoldTime))):
-		l.ScheduleCheck(l.hold.at) // a service without checks has held by then
+		l.ScheduleCheck(l.hold.at) // Even a service without checks must be looked at when the time is over.
 	case l.Tree().PassedSince(l.hold.at):
 		l.QueueReport(state.ReportMsg{Kind: state.ReportHeld, Epoch: l.Epoch(), OK: true})
 		rq.send(l, r)
@@ -110,7 +114,7 @@ func (rq *reportQueue) wanted(l *localService, r *state.Record) bool {
 	if r == nil || r.Epoch != l.Report().Epoch {
 		return false
 	}
-	if l.Report().Kind == state.ReportProbed {
+	if l.Report().Kind == state.ReportProbed { // It is the only kind that a node other than the owner sends.
 		return slices.Contains(r.PendingProbes, rq.self.Node)
 	}
 	if !rq.owns(r) {
@@ -119,6 +123,7 @@ func (rq *reportQueue) wanted(l *localService, r *state.Record) bool {
 	if l.Report().Kind == state.ReportDone {
 		return r.Task != record.NoTask
 	}
+	// The other kinds are about a started service that has no task.
 	if r.Task != record.NoTask || r.State != api.ServiceStarted {
 		return false
 	}

@@ -16,7 +16,11 @@ import (
 // called the role, contains a <promote> resource. The instance is promoted on the node where that service runs.
 //
 // A synchronous instance is a database whose commits wait for a standby. Its "pair" is the saved record that names the
-// primary and that standby, and decides which nodes may be promoted.
+// primary and that standby, and decides which nodes may be promoted. A "position" says where a database's log ends.
+//
+// A sequence is a coroutine that calls the agents of an instance. It yields in seq.call and seq.await, and the
+// replicated state may be replaced meanwhile. seq.may reports whether this node may run an agent now. The zero
+// AgentEnded means success. A "status" exits with 0 if its resource is running but not promoted.
 
 // roleManager promotes and demotes this node's instances. A <promote> has no agent of its own: its start, stop and
 // check are sequences of calls to the agents of the local instance. They keep these rules:
@@ -78,11 +82,11 @@ func (rm *roleManager) promote(seq *sequence, role *localService) AgentEnded {
 		if end := rm.becomePrimary(seq, r); end.Exit != 0 {
 			return end
 		}
-		standby = rm.disk.pair(l.clone).Claimant()
+		standby = rm.disk.pair(l.clone).Claimant() // Other nodes may take this one for the synchronous standby.
 	}
 	byHand := l.Promoted() // An administrator may have promoted it already, and OCF agents need not be asked again.
-	l.BeginPromotion()
-	l.resetInstance()
+	l.BeginPromotion()     // From here on it may be promoted, even if an agent fails.
+	l.resetInstance()      // What was known of it as a standby, including its position, no longer holds.
 	l.notePosition(nil)
 	for _, n := range l.Tree().Promotables() {
 		if byHand && !n.Synchronous() {
@@ -190,14 +194,17 @@ func (rm *roleManager) demoteOrStop(seq *sequence) AgentEnded {
 // has the newest data. The instance itself is not changed, so a failure here can be rolled back.
 func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded {
 	l := seq.instance
+	// In a switchover, position is where the old primary has stopped, and the role can still go back there.
 	position, switchover := rm.st.PositionToReach(r)
+	// A fallback confirms commits in place of the synchronous standby. If this node is one, that standby must first
+	// make it the primary of the pair.
 	if end := rm.awaitYield(seq); end.Exit != 0 {
 		return end
 	}
 	saves := rm.disk.saves
 	if switchover {
 		// The role can return to the old primary only if this node can save a pair. So test the disk before the pair
-		// is changed.
+		// is changed. saves counts the writes that have succeeded.
 		rm.disk.write(inForeground)
 	}
 	reached := seq.call(l.synchronous(), resource.ActionReach, func(x *resource.Instance) { x.Position = position })
@@ -223,7 +230,7 @@ func (rm *roleManager) becomePrimary(seq *sequence, r *state.Record) AgentEnded 
 		if reached.Report.Position != nil && !l.Promoted() {
 			position = *reached.Report.Position
 		}
-		l.claimPair(pair)
+		l.claimPair(pair) // This keeps the old pair for a rollback. The new one has no standby yet.
 		rm.disk.savePair(rm.disk.nextPair(l, "").Abandon(position))
 	}
 	return rm.awaitDisk(seq, func() bool { return rm.disk.pairOnDisk(l.clone) })

@@ -7,11 +7,12 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// sequence is a series of agent calls on the resources of an instance that is not an operation on its tree: a
-// promotion, a demotion, a notification, a probe, or a step of the replication.
+// sequence is a series of agent calls on the resources of a clone's instance: a promotion, a demotion, a notification,
+// a probe, or a step of the replication. By contrast, a "job" is an operation on the resource tree of a service, such
+// as its start, and a "run" is one agent call of a job.
 //
 // Each call may depend on the result of the one before, so a sequence is written as straight code and runs as a
-// coroutine. It yields while it waits for an agent. The state may be replaced meanwhile.
+// coroutine. It yields while it waits for an agent. The replicated state may be replaced meanwhile.
 type sequence struct {
 	// owner is set when the sequence is added.
 	owner *sequencer
@@ -22,15 +23,19 @@ type sequence struct {
 	may func() bool
 	// routine says that the sequence only keeps the replication going. It gives way to a promotion and to a stop.
 	routine bool
-	// stopOf is the job that begins with this sequence, a demotion, or nil.
+	// stopOf is nil unless this sequence is the demotion with which a job begins. It is then that job.
 	stopOf *job
-	// served is the run of a <promote> that this sequence stands for, or nil.
+	// served is the run whose work this sequence does, or nil. A <promote> resource has no agent, so a sequence stands
+	// in for it.
 	served *run
 
-	resume   func() (struct{}, bool)
-	stop     func()
-	yield    func(struct{}) bool
-	runID    uint64 // of the agent that is running, or 0
+	// resume, stop and yield are those of iter.Pull. resume returns false when the sequence has ended.
+	resume func() (struct{}, bool)
+	stop   func()
+	yield  func(struct{}) bool
+	// runID identifies the agent that is running, or is 0.
+	runID uint64
+	// ended is the result of the last agent. A sequence that serves a run leaves the result of that run here.
 	ended    AgentEnded
 	canceled bool
 }
@@ -114,8 +119,8 @@ func (sq *sequencer) cancel(match func(*sequence) bool) (found bool) {
 	return found
 }
 
-// cancelRoutine cancels the sequences that only keep the replication of an instance going. A follow without a primary
-// goes on: it reads the position, which a promotion needs.
+// cancelRoutine cancels the sequences that only keep the replication of an instance going. It spares the agent's
+// action "follow" while there is no primary, because that then reads where the data end, which a promotion needs.
 func (sq *sequencer) cancelRoutine(l *localService) {
 	if !l.followsNobody {
 		sq.cancel(func(seq *sequence) bool { return seq.instance == l && seq.routine })
@@ -128,7 +133,7 @@ func (seq *sequence) dispensable() bool { return seq.served == nil && seq.stopOf
 // await waits until something is true. It reports false if the sequence is canceled first.
 func (seq *sequence) await(done func() bool) bool {
 	for !seq.canceled && !done() {
-		seq.yield(struct{}{}) // Close cancels a sequence before it stops it
+		seq.yield(struct{}{}) // Its result is not needed, because close cancels a sequence before it stops it.
 	}
 	return !seq.canceled
 }
@@ -140,7 +145,8 @@ func (seq *sequence) run(call resource.Call) AgentEnded {
 		if seq.instance.job.running() || !seq.may() {
 			return false
 		}
-		return call.Probe || !sq.disk.adopting() // During an adoption, agents only check.
+		// While haobox adopts the running services of another cluster manager, agents may only probe.
+		return call.Probe || !sq.disk.adopting()
 	}
 	permitted := seq.await(mayRun)
 	if !permitted {
@@ -150,7 +156,7 @@ func (seq *sequence) run(call resource.Call) AgentEnded {
 	sq.do(RunAgent{ID: seq.runID, Service: seq.instance.Name(), Call: call,
 		FailureExpected: call.Probe || call.Instance.Probe})
 	for seq.runID != 0 {
-		if !seq.yield(struct{}{}) {
+		if !seq.yield(struct{}{}) { // The sequencer was closed.
 			return AgentEnded{Exit: 1}
 		}
 	}
@@ -178,7 +184,7 @@ func (seq *sequence) call(n *resource.Node, action string, change func(*resource
 	return end
 }
 
-// callEnded takes the end of an agent, if it belongs to a sequence. That goes on with the next call of advance.
+// callEnded records the end of an agent, if it belongs to a sequence. The next call of advance resumes that sequence.
 func (sq *sequencer) callEnded(ev AgentEnded) {
 	if seq := sq.byRun(ev.ID); seq != nil {
 		seq.runID, seq.ended = 0, ev

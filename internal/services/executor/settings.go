@@ -23,17 +23,20 @@ import (
 type settingsStore struct {
 	*node
 
-	// settings are those of the last SaveSettings. The daemon may still be reading them, so they are replaced and
-	// never changed in place.
+	// settings are those of the last SaveSettings, the action that asks the daemon to write them. The daemon may still
+	// be reading them, so they are replaced and never changed in place.
 	settings state.Settings
-	// onDisk are those of the last SettingsSaved, and saves counts these events.
+	// onDisk are those of the last SettingsSaved, the event with which the daemon confirms a write. saves counts these
+	// events.
 	onDisk state.Settings
 	saves  int
-	// savedOffset is Clock.Offset of the last SaveSettings.
+	// savedOffset is the difference between the time of day and the cluster time (Clock.Offset) at the last
+	// SaveSettings.
 	savedOffset int64
 }
 
-// adopting reports whether an adoption is open, as far as this node knows.
+// adopting reports whether an adoption is open, as far as this node knows: the cluster is taking over running services
+// from another cluster manager. An adoption is recorded as maintenance mode that lasts until api.AdoptionEnd.
 func (ss *settingsStore) adopting() bool {
 	var newest state.Settings
 	newest.Merge(ss.settings.Get(state.SettingMaintenance, ""), ss.st.Settings.Get(state.SettingMaintenance, ""))
@@ -49,7 +52,7 @@ func (ss *settingsStore) save() {
 		all.Merge(ss.settings...)
 	}
 	for _, x := range ss.settings {
-		if x.What == state.SettingPair || isReceipt(x) { // a pair is saved before the others hear of it
+		if x.What == state.SettingPair || isReceipt(x) { // This node may have these before the state does.
 			all.Merge(x)
 		}
 	}
@@ -59,6 +62,7 @@ func (ss *settingsStore) save() {
 		}
 	}
 	if !slices.Equal(all, ss.settings) {
+		// If only a position has moved on, nothing needs to wait for the disk.
 		background := slices.EqualFunc(all, ss.settings, sameButForPosition)
 		ss.settings = all
 		ss.write(background)
@@ -72,6 +76,7 @@ func (ss *settingsStore) receipt(r *state.Record) (x state.Setting, due bool) {
 	pair, self := ss.st.Pairs.PairOf(r), ss.st.NodeName(ss.self.Node)
 	x = state.Setting{What: state.SettingReceipt, Name: resource.InstanceName(pair.Service, self), On: true,
 		MadeAt: pair.Counter, Revision: pair.Revision}
+	// No receipt is needed if the pair has no standby that could count as synchronous, or from the primary itself.
 	if pair.Claimant() == "" || pair.Primary == self {
 		return x, false
 	}
@@ -103,14 +108,16 @@ func (ss *settingsStore) write(background bool) {
 	ss.do(SaveSettings{Settings: ss.settings, Clock: ss.clock.Save(), Background: background})
 }
 
-// saveClock keeps the saved times meaningful when the time of day was set, or the cluster time has been replaced.
+// saveClock writes the settings again when the difference between the time of day and the cluster time has changed.
+// The file records that difference, without which its times would be misread after a boot.
 func (ss *settingsStore) saveClock() {
 	if ss.savedOffset != ss.clockOffset() && !ss.exited {
 		ss.write(inBackground)
 	}
 }
 
-// pair returns the newest pair that this node knows of.
+// pair returns the newest pair that this node knows of for a database, which is named by its clone. It may be in this
+// node's own settings, or in the replicated state.
 func (ss *settingsStore) pair(clone string) state.Pair {
 	own, agreed := ss.settings.Pair(clone), ss.st.Settings.Pair(clone)
 	if own == agreed {

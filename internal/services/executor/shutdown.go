@@ -20,6 +20,10 @@ const LeaveLimit = 30 * time.Second
 // The process leaves only when none of its agents is running. Unless the services are to be kept, it never ends while
 // one of them may be running here unknown to the cluster: if the cluster does not answer for LeaveLimit, it stops them
 // by itself, as in an emergency.
+//
+// Three conditions sound alike. join.initialized says that this process has stopped or adopted every service once, and
+// so knows what runs here. hasJoined says that the cluster gives it tasks. current says that its copy of the
+// replicated state is up to date, and has nothing to do with conf.current, the configuration, which may be nil.
 type leaver struct {
 	*node
 	disk      *settingsStore
@@ -67,6 +71,7 @@ func (lv *leaver) advance() {
 	lv.log(platform.LevelNotice, "", "Disconnecting from CMAN")
 	lv.shutdown.left = true
 	stoppedAll := lv.join.initialized && !lv.shutdown.keepServices
+	// Idle tells the others that no service is left running on this node.
 	lv.do(Leave{Idle: stoppedAll && !lv.services.anyPossiblyRunning()})
 	if lv.engine.lost { // Otherwise the process ends when a view without it confirms that it has left.
 		lv.finish(exitAsked)
@@ -83,7 +88,7 @@ func (lv *leaver) releaseServices() bool {
 	case lv.hasJoined() && lv.current():
 		return lv.handOver(lv.me())
 	case lv.join.initialized && lv.hasQuorum():
-		return false // it joins first, or the state is about to be current
+		return false // It can hand over soon: it is about to join, or to get the current state.
 	case !lv.emergency.active() && lv.services.anyPossiblyRunning():
 		lv.stopper.begin("shutdown without quorum")
 		lv.stopper.stopAll()
@@ -95,6 +100,7 @@ func (lv *leaver) releaseServices() bool {
 
 // handOver asks the cluster to move this node's services, and reports whether it has.
 func (lv *leaver) handOver(me *state.Node) bool {
+	// The announcement is repeated until the replicated state shows it.
 	if !lv.announced || !me.Leaving {
 		lv.announced = true
 		lv.broadcast(state.LeavingMsg{})
@@ -106,7 +112,8 @@ func (lv *leaver) handOver(me *state.Node) bool {
 			return false
 		}
 		if r.AppointedBy == lv.self.Node && r.Owner != lv.self.Node {
-			return false // only this node can dismiss the successor
+			// This node has named a successor, which may take the service over. Only this node can dismiss it.
+			return false
 		}
 	}
 	return true

@@ -13,8 +13,11 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// reporter answers questions between two steps: the status, the history and the forecast. It changes nothing, and adds
-// no action. Core embeds it, so other packages see its exported methods as those of Core.
+// reporter answers the daemon's questions between two steps of the core: the status, the history and the forecast. It
+// changes nothing, and adds no action. Core embeds it, so other packages see its exported methods as those of Core.
+//
+// Its sources are st, the replicated state with one record for each service, and services, which has what this node
+// itself runs. A "working member" is an rgmanager that has finished joining the group.
 type reporter struct {
 	*node
 	services  *serviceTable
@@ -35,6 +38,8 @@ func (rr *reporter) Status() Status {
 	}
 	for _, n := range s.Nodes {
 		waiting := false
+		// The node is gone, but not known to be off (Safe). Services wait for it if it owns one, or if it may be
+		// running some that the records do not show.
 		if !n.Member && !n.Safe {
 			waiting = !n.ServicesKnown
 			for _, r := range s.Records {
@@ -78,6 +83,8 @@ func (rr *reporter) serviceStatuses(s *state.State, now time.Time) (all []api.Se
 			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
 			Role: s.Promotion.Role(r), Health: s.HealthChecks.Of(r),
 		}
+		// A retry is shown only if it is the next thing that is due, and follows a failure. The back-off of a health
+		// check takes its place.
 		retryIsNext := r.RetryAt != 0 && r.RetryAt == r.DueAt()
 		hasFailed := g.Failures.Count > 0 || len(r.Fencings) > 0
 		if retryIsNext && hasFailed {
@@ -89,15 +96,16 @@ func (rr *reporter) serviceStatuses(s *state.State, now time.Time) (all []api.Se
 		if r.StateChangedAt != 0 {
 			g.Transition = time.Unix(r.StateChangedAt, 0).UTC()
 		}
-		rr.toTimeOfDay(&g)
+		rr.toTimeOfDay(&g) // The times above are cluster times.
 		all = append(all, g)
 	}
 	slices.SortFunc(all, byName)
 	return all
 }
 
-// Weight returns what this node's services count in a fence race. Each running service counts 1. One with a priority
-// attribute (1 is the highest) counts 100 less that number, and at least 1.
+// Weight returns what this node's services count in a fence race, in which the heavier side of a split fences first.
+// Each running service counts 1. One with a priority attribute (1 is the highest) counts 100 minus that number, and at
+// least 1.
 func (rr *reporter) Weight() int {
 	sum := 0
 	for _, r := range rr.st.Records {
@@ -157,12 +165,11 @@ func (rr *reporter) policyVersion() uint64 {
 	return rr.conf.policy.Version
 }
 
-// Status is what clustat and others show, as of the last step. Its JSON form is
-// api.Status.
+// Status is what clustat and others show, as of the last step. Merge turns it into api.Status, its JSON form. The
+// method Status gives the basic fields, and the method Report adds the rest.
 type Status struct {
 	Self cluster.NodeID
-	// Current says that the state is that of the cluster; if not, the services
-	// are the last that was known.
+	// Current says that the state is that of the cluster. Otherwise Services are what was last known.
 	Current bool
 	Quorate bool
 	Locked  bool
@@ -190,7 +197,7 @@ func (st Status) Merge(es cluster.Status, conf *config.Config) *api.Status {
 	}
 	for _, n := range st.Nodes {
 		for i := range out.Nodes {
-			if out.Nodes[i].ID == n.ID && !out.Nodes[i].QDisk {
+			if out.Nodes[i].ID == n.ID && !out.Nodes[i].QDisk { // The quorum disk has an entry among the nodes.
 				out.Nodes[i].RGManager, out.Nodes[i].Standby = n.RGManager, n.Standby
 				out.Nodes[i].Joining = n.Joining
 				out.Nodes[i].Lacks, out.Nodes[i].Checking = n.Readiness.Shortfalls, n.Readiness.Checking
@@ -199,8 +206,10 @@ func (st Status) Merge(es cluster.Status, conf *config.Config) *api.Status {
 			}
 		}
 	}
+	// With central processing, clustat expects one master and some workers. Here all members make the same decisions,
+	// so the first one is shown as the master.
 	if conf.RM.CentralProcessing {
-		for i := range out.Nodes { // decisions are everybody's; the lowest one speaks for all
+		for i := range out.Nodes {
 			if out.Nodes[i].RGManager {
 				out.Nodes[i].Master, out.Nodes[i].Worker = true, false
 				break
@@ -259,7 +268,8 @@ func (rr *reporter) StopFailed(service string) bool {
 	return r != nil && r.StopFailedOn != 0
 }
 
-// AwaitsPosition reports whether a stopped service may be able to start once an instance has said where its data end.
+// AwaitsPosition reports whether the stopped role of a replicated database may be able to start once another instance
+// has reported where its log ends. That does not matter if the last primary can be promoted again.
 func (rr *reporter) AwaitsPosition(service string) bool {
 	r := rr.st.Records[service]
 	if r == nil || r.Owner != 0 {
@@ -292,7 +302,7 @@ func (rr *reporter) Unready(service string) []string {
 	return nil
 }
 
-// Refreshing reports whether the nodes are asked about a service, or for "" about any.
+// Refreshing reports whether the nodes are being asked where a service runs. With "", any service counts.
 func (rr *reporter) Refreshing(service string) bool {
 	return slices.ContainsFunc(rr.st.OrderedRecords(), func(r *state.Record) bool {
 		if service != "" && r.Name != service {
@@ -335,7 +345,7 @@ func (rr *reporter) ConfigProgress() (version int, services []string) {
 func (rr *reporter) changesOver(l *localService) bool {
 	r := rr.st.Records[l.Name()]
 	switch {
-	case l.job.isFor(forUpdate, forInit):
+	case l.job.isFor(forUpdate, forInit): // Agents are applying the change, or making the first stop of the service.
 		return true
 	case !rr.owns(r):
 		return false

@@ -26,11 +26,14 @@ import (
 //
 // An appointment that is no longer wanted is revoked, and ends when the successor resigns. If the successor does not
 // answer, the node that has appointed it dismisses it once its lease has run out.
+//
+// "The state" (su.st) is the replicated state, and r is a service's record in it. l is what only this node knows about
+// the service. A message "comes back" when corosync has delivered it to its sender, in the order that all agree on.
 
 const (
-	// appointEvery is the shortest time between two reviews of this node's successors. Ours.
+	// appointEvery is the shortest time between two reviews of this node's successors. Our choice.
 	appointEvery = 250 * time.Millisecond
-	// successorPatience is how long a task waits for a successor before the log says so. Ours:
+	// successorPatience is how long a task waits for a successor before the log says so. Our choice:
 	// a successor that works resigns within milliseconds.
 	successorPatience = 2 * time.Second
 )
@@ -50,7 +53,7 @@ type successors struct {
 	jobs     *jobRunner
 	leases   *leases
 
-	// hypervisorWatching is the last HypervisorWatching event.
+	// hypervisorWatching says that a hypervisor would report the failure of this node.
 	hypervisorWatching bool
 	// needsReview says that the successors of this node's services need a review, and reviewAt is the earliest time
 	// for it.
@@ -87,13 +90,15 @@ func (su *successors) advance() {
 		return
 	}
 	reviewDue := su.needsReview && !su.now.Before(su.reviewAt)
-	if reviewDue && !su.inFlight["appointments"] {
+	if reviewDue && !su.inFlight["appointments"] { // The message of the last review must have come back.
 		su.needsReview, su.reviewAt = false, su.now.Add(appointEvery)
 		if m := su.appointmentChanges(); len(m) > 0 {
 			su.broadcast(m)
 		}
 	}
 	su.leases.sendHeartbeat()
+	// actOnAppointments looks at every record, so it runs only if there may be work. The agenda says what needs
+	// attention in this step, and offProofs has the members that fenced has proven to be off.
 	mayResign := su.agenda.all || su.agenda.successors
 	mayClaim := len(su.offProofs) > 0
 	mayDismiss := !su.dismissAt.IsZero() && !su.now.Before(su.dismissAt)
@@ -156,18 +161,19 @@ func (su *successors) appointmentChanges() (m state.SuccessorMsg) {
 		switch {
 		case r.Successor == 0:
 			m = append(m, state.SuccessorItem{Op: state.OpAppoint, Service: r.Name, Successor: want})
-		case r.SuccessorMayStart():
+		case r.SuccessorMayStart(): // A later review appoints the new successor, when the old one has resigned.
 			m = append(m, state.SuccessorItem{Op: state.OpRevoke, Service: r.Name})
 		}
 	}
 	return m
 }
 
-// actAsSuccessor resigns or takes a service over, and returns what to tell the others.
+// actAsSuccessor resigns or takes a service over. due says that op must be sent to the others.
 func (su *successors) actAsSuccessor(l *localService, r *state.Record) (op state.SuccessorOp, due bool) {
 	if l.takeover != nil {
 		return 0, false
 	}
+	// The appointment may be used if the owner is off, and cannot have dismissed this node before it went off.
 	mayUseRight := su.provenOff(r.Owner) && su.leases.leased(r.Owner)
 	switch {
 	case !r.SuccessorMayStart():
@@ -198,7 +204,7 @@ func (su *successors) mayTakeOver(l *localService, r *state.Record) bool {
 	switch {
 	case l.PossiblyRunning() || l.job != nil:
 		return false
-	case su.shutdown.requested || su.conf.next != nil:
+	case su.shutdown.requested || su.conf.next != nil: // next is a configuration that is not yet agreed on.
 		return false
 	case !su.st.Successors.MayHaveSuccessor(r):
 		return false
@@ -209,7 +215,7 @@ func (su *successors) mayTakeOver(l *localService, r *state.Record) bool {
 // awaitsTakeover reports whether the start of r must wait, because this node has taken over another service that must
 // not run on the same node. The state cannot resolve that conflict before it has heard of the takeover.
 func (su *successors) awaitsTakeover(r *state.Record) bool {
-	_, apart := su.st.PolicyOf(r).Required()
+	_, apart := su.st.PolicyOf(r).Required() // These services must not run on the same node as r.
 	return r.Task == record.TaskStart &&
 		slices.ContainsFunc(slices.Concat(apart, su.st.Constraints.Excluding(r)), su.services.takingOver)
 }
@@ -225,6 +231,8 @@ func (su *successors) dependencyRuns(r *state.Record) bool {
 		}
 		switch {
 		case su.services.takingOver(name):
+			// The record of d is out of date, so this node's own start counts. If d has a health check, the start
+			// alone does not show that it serves.
 			if !su.services.locals[name].Started() || su.st.PolicyOf(d).Health.Check != "" {
 				return false
 			}
@@ -234,13 +242,14 @@ func (su *successors) dependencyRuns(r *state.Record) bool {
 			return false
 		}
 	}
+	// here returns this node's view of a service, or of its instance of a clone. It is empty if there is none.
 	here := func(clone string) *localService {
 		if x := su.st.RecordOn(clone, su.self.Node); x != nil && su.services.locals[x.Name] != nil {
 			return su.services.locals[x.Name]
 		}
 		return &localService{}
 	}
-	together, apart := p.Required()
+	together, apart := p.Required() // These services must, or must not, run on the same node as r.
 	missing := func(name string) bool { return !here(name).Started() }
 	inTheWay := func(name string) bool { return here(name).PossiblyRunning() }
 	stillStarting := func(name string) bool { return su.services.takingOver(name) && here(name).job != nil }
@@ -270,7 +279,7 @@ func (su *successors) returned(m state.SuccessorMsg) {
 	}
 }
 
-// takeoverDone keeps the result of a start until the cluster can hear it.
+// takeoverDone takes the result of the early start. It stays in l until finishTakeover can report it.
 func (su *successors) takeoverDone(j *job, ok bool) {
 	l := j.service
 	l.EndStart(ok)
@@ -309,7 +318,7 @@ func (su *successors) finishTakeover(l *localService, r *state.Record) {
 		m := state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, OK: true, Reason: t.String()}
 		l.QueueReport(l.withLack(m))
 		su.endTakeover(l)
-	case l.StopFailed():
+	case l.StopFailed(): // The start has failed, and the stop after it too. A report without OK is a failure.
 		l.Acknowledge(r.Epoch)
 		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch})
 		su.endTakeover(l)
@@ -339,6 +348,7 @@ func (su *successors) dependencyStarts(r *state.Record) bool {
 
 // awaitSuccessor explains a long wait for a successor, once.
 func (su *successors) awaitSuccessor(l *localService, r *state.Record) {
+	// at is when to log. It is set once for each epoch of the record, and becomes zero when the line is written.
 	switch at := l.successorHint.setOnce(r.Epoch, su.now.Add(successorPatience)); {
 	case su.now.Before(at):
 		su.agenda.dueBy(at)

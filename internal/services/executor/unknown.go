@@ -28,8 +28,7 @@ const (
 	AlarmAfter = time.Minute
 )
 
-// unknownReason is what the log says of a third result; the agent's own line, just
-// before it, says more.
+// unknownReason is what the log says of an unknown result. The agent's own line, just before it, says more.
 const unknownReason = "this node is low on resources, or a required program is not responding"
 
 // describeCall names the work of a step: "stop ip:10.0.0.1 of service:web".
@@ -44,13 +43,14 @@ func describeCall(l *localService, call *resource.Call) string {
 	return verb + " " + id
 }
 
-// repeat decides what follows a run that found or did nothing. It returns false
-// if the job goes on with the exit status of its step.
+// repeat handles a run of an agent whose result is unknown, and reports whether it has scheduled the run again.
+// Otherwise the job goes on with r.step.Exit. That is either the agent's failure, or ExitUnknown, with which the last
+// result of a check stays valid. The limits are measured with runTime, which stands still while the process is paused.
 func (jr *jobRunner) repeat(r *run) bool {
 	j := r.job
 	l, call := j.service, &r.step.Call
 	check := call.Action == "status"
-	if check && j.isFor(forStatus, forReview) {
+	if check && j.isFor(forStatus, forReview) { // The service is started, and will be checked again soon.
 		jr.unchecked(l, call)
 		r.step.Exit = resource.ExitUnknown
 		return false
@@ -59,12 +59,15 @@ func (jr *jobRunner) repeat(r *run) bool {
 		r.unknownSince, r.alarmed = jr.runTime(), false
 	}
 	limit := RepeatStart
+	// A check that is to show that a service is not running here holds up other nodes, just as a stop does.
 	provesStopped := check && !l.PossiblyRunning()
 	if call.Action == "stop" || provesStopped {
 		limit = RepeatStop
 	}
 	past := jr.runTime().Sub(r.unknownSince)
 	switch {
+	// A probe looks for a virtual machine on this node, and never gives up. A failure would count as "not here", and
+	// the machine could be started a second time.
 	case past >= limit && j.purpose != forProbe:
 		if check && l.PossiblyRunning() {
 			// The service was healthy when the last process checked it, so it is adopted. Later checks will tell.
@@ -85,9 +88,10 @@ func (jr *jobRunner) repeat(r *run) bool {
 			"Still cannot %s after %v; check whether this node is out of processes, file descriptors or memory",
 			describeCall(l, call), phrase.Duration(past.Round(time.Second)))
 	}
+	// Four doublings exceed repeatPauseMax, so the shift stops there and cannot overflow.
 	r.retryAt = jr.now.Add(min(repeatPause<<min(r.unknownCount, 4), repeatPauseMax))
 	r.unknownCount++
-	jr.hold(j)
+	jr.hold(j) // A later step issues the run again.
 	return true
 }
 

@@ -19,6 +19,9 @@ import (
 // The node that got the request asks for the validation, or else the owner does. The replicated state does not wait
 // for the answer, so a failure, a lock or a shutdown is handled as usual meanwhile. There is no validation for a
 // service that must be stopped anyway, or for a forced request.
+//
+// A validation also considers readiness: each node checks regularly what it lacks to run a service. An inspection is
+// another question between nodes, whether a resource is inactive. Its messages only pass through the inbox here.
 
 // ValidateLimit is how long the asking node waits for the answer. After that a person's
 // request goes on, and an automatic move to a better node is dropped. It is the timeout
@@ -101,7 +104,8 @@ type validationRun struct {
 func (vd *validator) validateAndSend(q *heldRequest) {
 	next, stops := vd.st.Placer.NextOwner(q.request, q.refused)
 	hasNext := stops && next != 0
-	switch n := vd.st.Node(next); {
+	n := vd.st.Node(next)
+	switch {
 	case hasNext && q.forced():
 		vd.log(platform.LevelNotice, q.service,
 			"Stopping service %s without checking the target node, as requested", q.service)
@@ -110,9 +114,9 @@ func (vd *validator) validateAndSend(q *heldRequest) {
 		q.node, q.until = n.Process(), vd.now.Add(ValidateLimit)
 		vd.held = append(vd.held, q)
 		vd.broadcast(state.ValidateMsg{ID: q.id, To: q.node, Service: q.service})
-	case len(q.refused) > 0:
+	case len(q.refused) > 0: // Some nodes have said no, and no other is left to ask, or the request stops nothing now.
 		vd.refuse(q)
-	default:
+	default: // There is nobody to ask, and nobody has refused. The state decides on the request.
 		vd.sendRequest(q)
 	}
 }
@@ -127,12 +131,15 @@ func (vd *validator) sendRequest(q *heldRequest) {
 		return
 	}
 	if len(q.refused) > 0 {
-		// Only a relocation goes on after a refusal. The state would choose a node that has refused.
+		// Only a relocation goes on after a refusal. It now names the node that was asked last, because the state
+		// knows nothing of the refusals, and would choose a node that has refused.
 		q.request = state.Relocate{Service: q.service, Node: q.node.Node, Lenient: true}
 	}
 	vd.broadcast(state.RequestMsg{ID: q.id, Request: q.request, By: q.by})
 }
 
+// refuse drops a request that has failed its validation. ResultRestored tells the client that the service is still
+// running on its owner.
 func (vd *validator) refuse(q *heldRequest) {
 	vd.log(platform.LevelWarning, q.service, "Not stopping service %s: %s", q.service, q.reason)
 	vd.reply(q, Reply{Result: api.ResultRestored, Reason: q.reason + "; clusvcadm --force skips this check"})
@@ -171,7 +178,7 @@ func (vd *validator) takeValidated(from cluster.Member, m state.ValidatedMsg) {
 		return q.id == m.ID && q.node == from && q.service == m.Service
 	})
 	if i < 0 {
-		return // too late
+		return // The request has expired.
 	}
 	q := vd.held[i]
 	vd.held = slices.Delete(vd.held, i, i+1)
@@ -183,6 +190,7 @@ func (vd *validator) takeValidated(from cluster.Member, m state.ValidatedMsg) {
 		q.reason = vd.st.NodeName(from.Node) + ": " + state.OneLine(m.Reason)
 	}
 	q.refused = append(q.refused, from.Node)
+	// Another node is tried only for a relocation that has not named the one that refused.
 	_, relocation := q.request.(state.Relocate)
 	if !relocation || q.target == from.Node {
 		vd.refuse(q)
@@ -225,16 +233,18 @@ func (vd *validator) answerValidation(t *validationRun, ok bool, reason string) 
 func (vd *validator) validationEnded(ev AgentEnded) {
 	i := slices.IndexFunc(vd.runs, func(t *validationRun) bool { return t.run == ev.ID })
 	if i < 0 {
-		return // too late
+		return // The validation has expired.
 	}
-	if t := vd.runs[i]; !ValidationFailed(ev.Exit, ev.Unknown) {
-		vd.runNextValidation(t)
-	} else {
+	t := vd.runs[i]
+	if ValidationFailed(ev.Exit, ev.Unknown) {
 		vd.reject(t, state.OneLine(ev.Reason))
+		return
 	}
+	vd.runNextValidation(t)
 }
 
-// advance takes the inbox of this step, and ends what takes too long.
+// advance handles the messages of this step, requests the moves that the state wants of this node, and ends what takes
+// too long.
 func (vd *validator) advance() {
 	inbox := vd.inbox
 	vd.inbox = nil
@@ -248,8 +258,8 @@ func (vd *validator) advance() {
 	for _, m := range moves {
 		const noClient = 0
 		q := newHeldRequest(noClient, m)
-		again := slices.ContainsFunc(vd.held, func(o *heldRequest) bool { return o.request == m })
-		if vd.owns(vd.st.Records[q.service]) && !again {
+		alreadyHeld := slices.ContainsFunc(vd.held, func(o *heldRequest) bool { return o.request == m })
+		if vd.owns(vd.st.Records[q.service]) && !alreadyHeld {
 			vd.validateAndSend(q)
 		}
 	}
@@ -331,7 +341,7 @@ func Validations(n *resource.Node, runs bool) (out []RunAgent) {
 	}})
 	var absent []string
 	for _, call := range calls {
-		call.Enforced = false // ValidateLimit is the limit
+		call.Enforced = false // ValidateLimit applies in place of the action's own timeout.
 		out = append(out, RunAgent{Call: call, UnmountedDirs: slices.Clone(absent)})
 		if runs {
 			continue
@@ -377,12 +387,12 @@ func (vd *validator) takeRequest(ev Client) {
 	_, isDampen := ev.Request.(state.Dampen)
 	aboutAttribute := isAttribute || isDampen
 	if aboutAttribute && vd.maySend() {
-		res = api.ResultOK // agents write in their stops, also before a join and after the loss of quorum
+		res = api.ResultOK // Agents set attributes when they stop, even before a join or without quorum.
 	}
 	idle, isIdle := ev.Request.(state.AssumeIdle)
 	aboutAbsentNode := isIdle && !slices.Contains(vd.engine.members, idle.Node)
 	if res == api.ResultOK && aboutAbsentNode {
-		res = api.ResultNoNode // fence_ack_manual is for those
+		res = api.ResultNoNode // For a node outside the cluster, the administrator uses fence_ack_manual.
 	}
 	if res != api.ResultOK {
 		vd.do(Reply{ID: ev.ID, Result: res, Reason: vd.st.AdoptionRefusal(ev.Request)})
@@ -439,8 +449,8 @@ func (vd *validator) wantMoves(moves []state.ServiceRequest) {
 	vd.moves = append(vd.moves, moves...)
 }
 
-// answerRechecked answers the validations that wait for a fresh check. validate-all does not see all that a
-// node may lack, and an old result must not refuse a move.
+// answerRechecked is called after each check of readiness, and answers the validations that wait for one. validate-all
+// does not see all that a node may lack, and an old result must not refuse a move.
 func (vd *validator) answerRechecked() {
 	for _, t := range slices.Clone(vd.runs) {
 		switch lacks := vd.readiness.own.Of(t.Service); {

@@ -27,6 +27,9 @@ import (
 // So as long as too few nodes can have saved a withdrawal, the promise still holds. Pair.Claimant is the standby that
 // other nodes may regard as synchronous. It differs from Pair.SyncStandby only during step 3. The rules that are cited
 // by number are at the top of pair.go.
+//
+// Throughout the file, l is the instance of the database on this node, and r is the record of the service that
+// promotes it. Pair.Counter grows with each new pair, and Pair.Revision with each change of its witnesses.
 
 // fallbackAfter is how long a primary waits for the receipts of a withdrawal before it turns to the fallback. Ours:
 // many times what a message and a save take.
@@ -52,6 +55,8 @@ func (rp *replicator) sendReceipt(r *state.Record) {
 	if pair.Claimant() == "" {
 		return // Without a standby, the primary has promised nothing.
 	}
+	// The receipt is saved as a setting, whose MadeAt is the counter of the pair. What is sent is the one that has
+	// reached the disk, and only if it is for this pair and the replicated state lacks it.
 	mark, due := rp.disk.receipt(r)
 	if due && rp.disk.settings.Get(mark.What, mark.Name) != mark {
 		rp.disk.save()
@@ -76,6 +81,8 @@ func (rp *replicator) sendReceipt(r *state.Record) {
 func (rp *replicator) updateWitnesses(l *localService, r *state.Record) {
 	pair, now := rp.disk.pair(l.clone), rp.clusterNow()
 	free := pair.Witnesses.None() || rp.st.Pairs.WithdrawalSaved(r)
+	// The primary has given up its standby, and the withdrawal is complete. The next pair has no claimant either. The
+	// function ends at the next check then, because a pair without a standby is never Synced.
 	if free && pair.SyncStandby != pair.Claimant() {
 		rp.disk.savePair(rp.disk.nextPair(l, ""))
 	}
@@ -112,8 +119,8 @@ func (rp *replicator) noteWithdrawal(l *localService) {
 	}
 }
 
-// fallbackDue reports whether commits should begin to wait for the fallback. No receipt can arrive while the ring
-// stands still because the standby is off.
+// fallbackDue reports whether commits should begin to wait for the fallback. If the standby is proven off, that is
+// due at once: corosync delivers no receipt until it has given that node up.
 func (rp *replicator) fallbackDue(l *localService) bool {
 	w := rp.disk.pair(l.clone).Witnesses
 	switch {

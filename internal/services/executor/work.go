@@ -13,6 +13,11 @@ import (
 // This file turns the replicated state into jobs on this node. The record of a service may give its owner a task, such
 // as a start or a stop, and each new task has a new epoch number. A job runs the resource agents for a task or a
 // check. The agenda lists the services that the present step has to look at.
+//
+// Throughout, l is what only this node knows about a service, and r is its record in the replicated state wk.st. r is
+// nil if the state has no such service. The "tree" has the resources with which the service runs here, and is nil if
+// this node knows none. A "successor" is a node that was appointed to start the service early if its owner fails, and
+// a "takeover" is such a start. wk.pairs looks after replicated databases.
 
 // worker compares each local service with its record in the state, and begins the job that brings the two in line: a
 // task, a check, a repair (repair.go), or the stop of a service that belongs to another node.
@@ -36,9 +41,10 @@ type worker struct {
 
 // advance lets the parts that begin jobs take their next steps, and then works on the services of the agenda.
 func (wk *worker) advance() {
+	// Give the jobs that are waiting for another service a new try.
 	wk.jobs.issueHeld()
 	may := wk.MayAct() && wk.join.phase == phaseReady
-	if may != wk.agenda.allowed {
+	if may != wk.agenda.allowed { // After a time without acting, all services need a look.
 		wk.agenda.allowed, wk.agenda.all = may, true
 	}
 	if !may {
@@ -71,7 +77,8 @@ func (wk *worker) advance() {
 	}
 }
 
-// workList returns the names of the services that this node may have to work on.
+// workList returns the names of the services that this node may have to work on: those that the state assigns to it,
+// those that are active here although it is not their owner, and last those that may be running but have no record.
 func (wk *worker) workList() []string {
 	var out, unlisted []string
 	stray := map[*state.Record]bool{} // active here, but not this node's
@@ -93,7 +100,8 @@ func (wk *worker) workList() []string {
 	return append(out, unlisted...)
 }
 
-// workOn takes the next step that brings a local service in line with the state.
+// workOn takes the next step that brings a local service in line with the state. Work that is under way comes first,
+// because a service has only one job at a time. The cases after the one for wk.owns have a record.
 func (wk *worker) workOn(l *localService) {
 	r := wk.st.Records[l.Name()]
 	wk.reconfig.refreshTree(l)
@@ -133,7 +141,8 @@ func (wk *worker) taskWaits(l *localService, r *state.Record) bool {
 	return wk.pairs.holdStopForCatchUp(l, r) || wk.notifier.awaitsNotified(l, r)
 }
 
-// outdated reports whether the state has moved on, so that a job is no longer useful.
+// outdated reports whether the state has moved on, so that a job is no longer useful. For a service that this node no
+// longer owns, that is true of each task except a stop.
 func (wk *worker) outdated(j *job, r *state.Record) bool {
 	if wk.owns(r) {
 		// A new task cancels a status check that is under way, unless the task is a repair. A check that is broken off
@@ -145,8 +154,8 @@ func (wk *worker) outdated(j *job, r *state.Record) bool {
 }
 
 // disown stops a service that this node no longer owns. If the state has recorded a failed stop on this node, the
-// service is left to an administrator instead, unless it has moved on from the state "failed" and the stop no longer
-// counts as failed here.
+// service is left to an administrator instead. That lasts while the service is "failed", or this node itself still
+// counts the stop as failed.
 func (wk *worker) disown(l *localService, r *state.Record) {
 	if r != nil && r.StopFailedOn == wk.self.Node {
 		if r.State == api.ServiceFailed || l.StopFailed() {
@@ -196,6 +205,7 @@ func (wk *worker) takeConfirmedStop(x state.ConfirmedStop) {
 
 // beginTask begins what the state tells this node to do with a service.
 func (wk *worker) beginTask(l *localService, r *state.Record) {
+	// If the task is a stop for a check that failed long ago, that check is repeated first.
 	reviewing := wk.beginReview(l, r)
 	if reviewing {
 		return
@@ -294,13 +304,13 @@ func (wk *worker) taskDone(j *job, ok bool) {
 	if !ok {
 		m.Reason = j.reason
 	} else if j.task == record.TaskStart || j.task == record.TaskConvalesce {
-		m = l.withLack(m)
+		m = l.withLack(m) // This adds the parts that the service is running without.
 	}
 	l.QueueReport(m)
 }
 
-// monitorWithoutCluster checks what an earlier process has left running, while this one has no version in common with
-// the others.
+// monitorWithoutCluster checks what an earlier process has left running, while this one has no protocol version in
+// common with the other nodes.
 func (wk *worker) monitorWithoutCluster() {
 	wk.agenda.touched, wk.agenda.all = nil, true // advance does not run meanwhile, so the list would only grow.
 	for _, l := range wk.services.all() {

@@ -16,17 +16,21 @@ import (
 //   - On the owner, the check that cluster.conf configures.
 //   - On the owner, if there is no such check, a look at the listening sockets of the service; see sockets.go.
 //   - On a peer, which is any other node, a connection to the address of the service.
+//
+// The owner is the node that runs the service. An attempt that does not pass is Silent if no answer came, Rejected if
+// the answer was wrong, and Unknown or Invalid if this node or the check itself is at fault.
 
 // These times are our choice.
 const (
 	// WatchInterval is the least time between two scans of the sockets, and between two attempts of a peer. It is long
 	// because no administrator has configured those attempts, and they never cause a restart.
 	WatchInterval = 5 * time.Second
-	// Right after a start, the next attempt follows after a quarter of the time since then, but within these bounds.
-	// So a start is not reported much later than it has ended.
+	// shortestPause and longestPause bound the time between two attempts until the service has first passed or failed.
+	// Within these bounds it is a quarter of the time since the start, so that success is noticed soon.
 	shortestPause = 50 * time.Millisecond
 	longestPause  = time.Second
-	// pauseLimit is the longest time between two calls of Monitor.Tick for which this process counts as running.
+	// pauseLimit is about another kind of pause. If two calls of Monitor.Tick are further apart, this process counts
+	// as not having run in between.
 	pauseLimit = 1500 * time.Millisecond
 )
 
@@ -54,10 +58,11 @@ type Target struct {
 	Trees []*resource.Node
 	// Peer says that it runs on another node, and that only Ports are tried.
 	Peer bool
-	// Ports and Page are those of the last Report, from any node.
+	// Ports are those on which the service listens, and Page is the page that is requested if no check is configured.
+	// Both are from the last Report, from any node.
 	Ports []uint16
 	Page  string
-	// PageOK says that Page did not answer with an error before this start or change, so it must not now.
+	// PageOK says that Page worked before this start or change, so an error from it now counts as a failure.
 	PageOK bool
 	// Relearn says that the service may have given up Ports and Page on purpose.
 	Relearn bool
@@ -116,6 +121,7 @@ func (m *Monitor) Watch(t Target, report func(Report)) {
 		w.report.Page, w.report.PageOK = "", false
 		w.repeat(w.check)
 	}
+	// The owner scans the sockets in any case. Without a configured check, those scans are the attempts.
 	w.sockets.dueAt = w.beganAt
 	m.scanner.scanBy(w.beganAt)
 }
@@ -139,14 +145,14 @@ type watch struct {
 	rejectedFor int
 	// unanswered says that the last attempt has got no answer.
 	unanswered bool
-	// firstFaultAt is when the first of those faults began.
+	// firstFaultAt is when the first of the attempts in faults began.
 	firstFaultAt time.Time
-	// paused is Monitor.paused as of those attempts.
+	// paused is Monitor.paused as of the attempts that were counted. Another value shows a pause since then.
 	paused  time.Duration
 	sockets socketState
 }
 
-// attempt is the moment at which an attempt has begun.
+// attempt is the moment at which an attempt has begun, with the value that Monitor.paused had then.
 type attempt struct {
 	at     time.Time
 	paused time.Duration
@@ -157,6 +163,7 @@ func (m *Monitor) begin() attempt {
 	return attempt{at, m.paused}
 }
 
+// ended reports whether Forget or a newer Watch has taken the place of this watch.
 func (w *watch) ended() bool { return w.m.watches[w.Service] != w }
 
 // decided reports whether the service has passed or failed since the watch began.
@@ -217,6 +224,7 @@ func (w *watch) count(a attempt, res Result) {
 	switch {
 	case w.failures >= w.Check.Threshold && graceOver:
 		r.State = api.HealthFailing
+		// The failure proves nothing about the application unless enough of the attempts were its own fault.
 		r.Inconclusive = w.faults < w.Check.Threshold
 		r.FailingFor = w.m.now().Sub(w.firstFaultAt)
 	case w.decided(), age < longestPause: // Most servers need a moment, which is not worth a message.
@@ -258,7 +266,8 @@ type frontPageRequest struct {
 	onEnd func()
 }
 
-// askFrontPage starts a request for the front page if the last attempt has got no answer.
+// askFrontPage starts a request for the front page if the last attempt has got no answer, and the check is for another
+// page. A liveness check needs none, because a wrong answer restarts its server too.
 func (w *watch) askFrontPage() *frontPageRequest {
 	front, isOther := w.Check.FrontPage()
 	request := &frontPageRequest{pending: w.unanswered && isOther && !w.Check.Liveness}

@@ -15,7 +15,8 @@ type Outcome uint8
 
 // These are the outcomes.
 const (
-	// Unknown means that this node could not ask, for lack of descriptors, memory or the like (safety rule 9).
+	// Unknown means that this node could not ask, for lack of descriptors, memory or the like. That proves nothing
+	// about the service.
 	Unknown Outcome = iota
 	Passed
 	// Silent means that the connection was refused or broken, or that no answer came in time.
@@ -50,19 +51,24 @@ type Listener struct {
 // MaxPorts is how many ports of a service are kept, the lowest first. Our choice.
 const MaxPorts = 16
 
-// Report is what a series of attempts says about a service. It is replicated. api.ServiceHealth explains the fields
-// that the two share.
+// Report is what a series of attempts says about a service. It is replicated to all nodes. The tag "since"
+// names the first version of the protocol that has a field.
 type Report struct {
-	State    api.HealthState `cbor:"1,keyasint,omitempty"`
-	Text     string          `cbor:"2,keyasint,omitempty"`
-	Output   string          `cbor:"3,keyasint,omitempty"`
-	Rejected bool            `cbor:"4,keyasint,omitempty"`
+	State api.HealthState `cbor:"1,keyasint,omitempty"`
+	// Text and Output are as in Result.
+	Text   string `cbor:"2,keyasint,omitempty"`
+	Output string `cbor:"3,keyasint,omitempty"`
+	// Rejected says that the application has answered lately, although not as required, so it does not hang.
+	Rejected bool `cbor:"4,keyasint,omitempty"`
 	// Inconclusive says that the check fails without showing a fault of the application, because attempts have ended
 	// with Unknown or Invalid.
-	Inconclusive bool     `cbor:"5,keyasint,omitempty"`
-	Ports        []uint16 `cbor:"6,keyasint,omitempty"`
-	Page         string   `cbor:"7,keyasint,omitempty"`
-	PageOK       bool     `cbor:"8,keyasint,omitempty" since:"9"`
+	Inconclusive bool `cbor:"5,keyasint,omitempty"`
+	// Ports are the TCP ports on which the service was last seen to listen for clients, sorted.
+	Ports []uint16 `cbor:"6,keyasint,omitempty"`
+	// Page is the URL, without a host, of a page that a service without a configured check has served, or "".
+	Page string `cbor:"7,keyasint,omitempty"`
+	// PageOK says that the last accepted answer of Page had a status below 400.
+	PageOK bool `cbor:"8,keyasint,omitempty" since:"9"`
 	// FailingFor is the time since the first of the failed attempts began. It stays on the node that has made them.
 	FailingFor time.Duration `cbor:"-"`
 }

@@ -15,7 +15,10 @@ import (
 // page there (its "page") is requested too, and must keep answering once it has answered.
 //
 // After a change, a service may have given up its ports or its page on purpose. It then relearns them (Target.Relearn)
-// instead of failing. The age of a watch is the time since the start or the change.
+// instead of failing.
+//
+// A watch is the series of checks of one service, and its age is the time since the start or the change. A watch with
+// Peer is for a service on another node, whose sockets cannot be scanned here.
 
 // relearnLimit is how long after a change a service has to listen again before it is taken to have no ports. Our
 // choice: the time for which a start must hold.
@@ -24,8 +27,8 @@ const relearnLimit = 20 * time.Second
 // settleLimit is how long a port that opens after relearnLimit must stay to make a server of a service. Our choice.
 const settleLimit = 5 * time.Minute
 
-// scanRest is how many times as long as a scan has taken the next one waits. Our choice: in a wave of starts, scans
-// must leave the processor to those.
+// scanRest is the pause after a scan, as a multiple of the time that the scan has taken. Our choice: when many
+// services start at once, scans must leave the processor to them.
 const scanRest = 9
 
 // earlyScanPause is the time between two scans right after a start or a change.
@@ -43,7 +46,7 @@ type scanner struct {
 	*Monitor
 	// epoch is the time from which the intervals are counted.
 	epoch time.Time
-	// next is the time of the timer that counts. It is zero if there is none.
+	// next is when the next scan is planned, or zero.
 	next time.Time
 	busy bool
 	// rest is the least time before the next scan.
@@ -57,7 +60,8 @@ type socketState struct {
 	seen []uint16
 	// closedAtAge is how old the watch was at the last scan that has found no port.
 	closedAtAge time.Duration
-	// stuck says that the last scan has found connections that the server does not accept, at the port of the check.
+	// stuck says that the last scan has found connections that the server does not accept, at the port of the
+	// configured check. A tcp: check needs that, because the kernel completes its connection even then.
 	stuck bool
 	// asking says that a page has yet to answer.
 	asking bool
@@ -101,28 +105,33 @@ func (s *scanner) scan() {
 			due[name].planScan(a.at)
 		}
 		s.busy, s.rest = false, min(scanRest*s.now().Sub(a.at), longestPause)
-		var first *watch
-		for _, w := range s.watches {
-			if w.Peer {
-				continue
-			}
-			if first == nil || w.sockets.dueAt.Before(first.sockets.dueAt) {
-				first = w
-			}
-		}
-		if first != nil {
-			s.scanBy(first.sockets.dueAt)
-		}
+		s.scheduleNextScan()
 	})
+}
+
+// scheduleNextScan plans a scan for the watch that is due first, if any service runs here.
+func (s *scanner) scheduleNextScan() {
+	var first *watch
+	for _, w := range s.watches {
+		if w.Peer {
+			continue
+		}
+		if first == nil || w.sockets.dueAt.Before(first.sockets.dueAt) {
+			first = w
+		}
+	}
+	if first != nil {
+		s.scanBy(first.sockets.dueAt)
+	}
 }
 
 // planScan sets the time of the next scan. Scans are frequent while the service is expected to open its ports. Each
 // time is a multiple of the interval since the scanner's epoch, so that services with the same interval share a scan.
 func (w *watch) planScan(last time.Time) {
 	age, every := last.Sub(w.beganAt), WatchInterval
-	awaited := !w.decided() && len(w.report.Ports) > 0 && w.Check.Sockets
+	awaitsKnownPorts := !w.decided() && len(w.report.Ports) > 0 && w.Check.Sockets
 	switch {
-	case awaited, len(w.sockets.seen) == 0 && age < relearnLimit:
+	case awaitsKnownPorts, len(w.sockets.seen) == 0 && age < relearnLimit:
 		every = longestPause
 		if age < 2*longestPause { // Most servers open their ports within a moment.
 			every = earlyScanPause
@@ -145,7 +154,7 @@ func (w *watch) takeScan(a attempt, all []Listener, err error) {
 		return l.Waiting && l.At.Port() == w.Check.Port()
 	})
 	r, age := &w.report, a.at.Sub(w.beganAt)
-	stuck := slices.IndexFunc(all, func(l Listener) bool { return l.Waiting })
+	firstStuck := slices.IndexFunc(all, func(l Listener) bool { return l.Waiting })
 	notListeningAtAll := err == nil && len(all) == 0
 	givenUpOnPurpose := w.Relearn && age >= relearnLimit
 	judgedBySockets := !w.Check.Configured() && w.Check.Sockets && len(r.Ports) > 0
@@ -161,8 +170,8 @@ func (w *watch) takeScan(a attempt, all []Listener, err error) {
 		w.count(a, Result{Outcome: Unknown, Text: "cannot list its sockets: " + err.Error()})
 	case len(all) == 0:
 		w.count(a, notListening(r.Ports[0]))
-	case stuck >= 0:
-		w.count(a, notAccepting(all[stuck].At.Port()))
+	case firstStuck >= 0:
+		w.count(a, notAccepting(all[firstStuck].At.Port()))
 	default:
 		w.askPage(a, all)
 	}
@@ -182,7 +191,7 @@ func (w *watch) forClients(all []Listener) []Listener {
 	if len(all) == 0 {
 		return nil
 	}
-	own := w.Trees[0].Addresses()
+	own := w.Trees[0].Addresses() // The first tree is the service itself; the others are clones that it promotes.
 	all = slices.DeleteFunc(slices.Clone(all), func(l Listener) bool {
 		at := l.At.Addr().Unmap()
 		return len(own) > 0 && !slices.ContainsFunc(own, func(a netip.Addr) bool {

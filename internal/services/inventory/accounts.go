@@ -19,6 +19,9 @@ import (
 // This file looks up the users and groups of an application, and checks their IDs against those of the "reference",
 // the node that has the shared data. With another ID, the application could not use its files after a failover. It
 // then builds the commands with which an administrator can fix that. It runs none of them.
+//
+// A survey is one examination of an application on this node. Its items are what is compared between the nodes, and
+// its lacks are the reasons why the application could not start here.
 
 const (
 	// keepAnswer is how long an answer of the name service counts. keepShortfall replaces it while the answer keeps a
@@ -42,18 +45,21 @@ func kindOf(name string) (kind, rest string) {
 type account struct {
 	// name has the prefix of its kind.
 	name, id string
-	// inDirectory says that the files of this node do not have it.
+	// inDirectory says that it comes from a directory service such as LDAP, and not from the files of this node.
 	inDirectory bool
 }
 
 // accounts has the users and groups in the files of this node.
 type accounts struct {
-	env   platform.Env
+	env platform.Env
+	// stamp identifies the state of the files from which known was read.
 	stamp string
 	// known is indexed both by "user:NAME" and by "user:ID".
 	known map[string]account
 }
 
+// begin starts a round of surveys. It reads the files again if they have changed. Of several entries with the same
+// name or ID, the first counts.
 func (a *accounts) begin() {
 	stamp := stampOf(a.env.FS, "/etc/passwd", "/etc/group")
 	if a.known != nil && stamp == a.stamp {
@@ -76,10 +82,11 @@ func (a *accounts) begin() {
 	}
 }
 
-// lookUp finds an account by "user:NAME", "group:ID" and so on. keepMissing is how long its absence counts.
+// lookUp finds an account by "user:NAME", "group:ID" and so on. It returns the zero value if there is none.
+// keepMissing is how long that absence is cached. If the name service gives no answer, the whole survey fails.
 func (s *survey) lookUp(ctx context.Context, key string, keepMissing time.Duration) account {
 	x, known := s.accounts.known[key]
-	if known || s.err != nil { // A name service that hangs costs only one wait.
+	if known || s.err != nil { // After a failure, do not wait again for a name service that may hang.
 		return x
 	}
 	kind, name := kindOf(key)
@@ -119,7 +126,8 @@ func (s *survey) namesOf(ctx context.Context, o owner) [2]string {
 	return [2]string{s.nameOf(ctx, inventorydiff.User, o.uid), s.nameOf(ctx, inventorydiff.Group, o.gid)}
 }
 
-// addSystemOwners notes the owners of one of the application's own files, unless they are people.
+// addSystemOwners takes the owners of one of the application's own files for accounts that it runs with, unless they
+// are people.
 func (s *survey) addSystemOwners(ctx context.Context, o owner) {
 	names := s.namesOf(ctx, o)
 	for i, id := range []uint32{o.uid, o.gid} {
@@ -129,7 +137,7 @@ func (s *survey) addSystemOwners(ctx context.Context, o owner) {
 	}
 }
 
-// addAccounts makes items of those of some names that are accounts on this node.
+// addAccounts adds an item with the ID of each account in names that exists here. It skips other names, such as units.
 func (s *survey) addAccounts(ctx context.Context, names []string) {
 	for _, name := range names {
 		if kind, _ := kindOf(name); databases[kind] == "" {
@@ -152,6 +160,7 @@ func (s *survey) checkIDs(ctx context.Context) {
 		if have.id != "" {
 			fact = "has ID " + have.id
 		}
+		// An application has at least one unit. The accounts belong to all of them, so the first gets the blame.
 		s.lack(s.Units[0].Resource, want.Name, fmt.Sprintf(
 			"%s there, but the shared data need ID %s, which %s uses; %s",
 			fact, want.Value, s.Reference.Node, s.adviseID(ctx, want.Name, want.Value)))
@@ -179,13 +188,13 @@ func (s *survey) adviseID(ctx context.Context, name, id string) string {
 				inventorydiff.Noun(x.name), s.node.Name)
 		}
 	}
-	var first string
+	var preface string
 	var commands []string
 	if s.running != nil {
 		commands = append(commands, "systemctl stop "+shell.Join(s.running))
 	}
 	if holder.id != "" {
-		first = inventorydiff.Noun(holder.name) + " has that ID, so stop its processes, and "
+		preface = inventorydiff.Noun(holder.name) + " has that ID, so stop its processes, and "
 		commands = append(commands, renumberCommand(holder, s.freeID()))
 	}
 	if have.id != "" {
@@ -193,7 +202,7 @@ func (s *survey) adviseID(ctx context.Context, name, id string) string {
 	} else {
 		commands = append(commands, s.createCommand(ctx, name, id))
 	}
-	return fmt.Sprintf(`%srun "%s" on %s`, first, strings.Join(commands, " && "), s.node.Name)
+	return fmt.Sprintf(`%srun "%s" on %s`, preface, strings.Join(commands, " && "), s.node.Name)
 }
 
 // firstSpareID is where the search for a free ID begins. Our choice: adduser counts up from 100, and useradd counts

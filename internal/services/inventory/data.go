@@ -16,8 +16,10 @@ import (
 
 // Files on a shared disk belong to numeric IDs. If an account has another ID on the next node, the application cannot
 // use its data after a failover. This file finds out which accounts matter: those that the application's processes run
-// as, and those that own the files at its mount points. An account is named "user:NAME" or "group:NAME". In
-// survey.uses, it is true if the application runs with it, and false if it is only compared.
+// as, and those that own the files at its mount points. An account is named "user:NAME" or "group:NAME".
+//
+// A survey is one examination of a service on this node. The keys of survey.uses are the accounts whose IDs are
+// compared with those on the other nodes. The value is true if the application runs with that account.
 
 // DataState says what the mount points of a service have on a node.
 type DataState int
@@ -25,7 +27,7 @@ type DataState int
 const (
 	// DataElsewhere means that the service is not running here.
 	DataElsewhere DataState = iota
-	// DataMounted means that it is.
+	// DataMounted means that the service is running here, so its mount points have its data.
 	DataMounted
 	// DataUnknown is for a preflight. The mount points may have the data, the files that become them, or nothing.
 	DataUnknown
@@ -50,7 +52,7 @@ type usage struct {
 	runsAs map[string]bool
 	// owners has the pairs of a user and a group that own its data.
 	owners [][2]string
-	// private has the people who own a directory there which is closed to all others.
+	// private has the personal accounts that own a directory in the data which is closed to all others.
 	private []string
 	// empty says that the mount points had no files.
 	empty bool
@@ -74,7 +76,7 @@ func (s *survey) dataOwners(ctx context.Context) []string {
 		} else if s.uses[group] { // A group matters only for files that the application does not own itself.
 			owners[group] = true
 		}
-		for _, name := range pair {
+		for _, name := range pair { // Have both compared, without marking them as accounts of the application.
 			if name != "" && !s.uses[name] {
 				s.uses[name] = false
 			}
@@ -116,12 +118,14 @@ func (s *survey) observe(ctx context.Context) *usage {
 // zeros for a process that has ended, and for one in a container, whose IDs are not those of this node's accounts.
 func (s *survey) ownerOfProcess(pid int) (o owner) {
 	files, folder := s.node.Env.FS, fmt.Sprint("/proc/", pid)
+	// A container has its own /etc/passwd. If a Stat fails, its result is nil, and SameFile reports false.
 	ours, _ := files.Stat("/etc/passwd")
 	theirs, _ := files.Stat(folder + "/root/etc/passwd")
 	if !os.SameFile(ours, theirs) {
 		return o
 	}
 	status, _ := files.ReadFile(folder + "/status")
+	// The real and the effective ID come before the saved one.
 	var other uint32
 	for line := range strings.Lines(string(status)) { // Other lines do not match, and change nothing.
 		_, _ = fmt.Sscanf(line, "Uid: %d %d %d", &other, &other, &o.uid)
@@ -138,14 +142,15 @@ func (s *survey) scanData(ctx context.Context, u *usage) {
 	for _, o := range found {
 		names := s.namesOf(ctx, o.owner)
 		owners = append(owners, names)
-		isPerson := names[0] != "" && o.uid >= firstPersonalID
+		user := names[0] // The second name is the group's.
+		isPerson := user != "" && o.uid >= firstPersonalID
 		if o.private && isPerson {
-			private = append(private, names[0])
+			private = append(private, user)
 		}
 	}
-	if s.err == nil {
+	if s.err == nil { // After any error in this survey, keep the result of the last complete scan.
 		u.owners, u.private = owners, private
-		u.empty = entries <= len(s.Points)
+		u.empty = entries <= len(s.Points) // find also lists the mount points themselves.
 		u.scanned = s.node.Env.Clock.Now()
 	}
 }
@@ -157,7 +162,9 @@ type dataOwner struct {
 	private bool
 }
 
-// listOwners runs find(1), because a disk may hang, and a stop of the service must be able to end all who use it.
+// listOwners returns the distinct owners of the files at the mount points, and how many files it has seen. It runs
+// find(1) instead of walking the tree itself, because a disk may hang, and a stop of the service must be able to kill
+// every process that uses the disk.
 func (s *survey) listOwners(ctx context.Context) (found []dataOwner, entries int) {
 	ctx, enough := context.WithCancel(ctx)
 	defer enough()

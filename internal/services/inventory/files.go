@@ -26,7 +26,7 @@ import (
 
 // This file hashes the configuration files of an application, so that the nodes can be compared without sending any
 // content. The hashes have a key that is derived from the cluster's secret. The "roots" are the files and directories
-// to compare.
+// to compare. A "round" is one inventory of all services on this node.
 //
 // It never enters a "foreign" directory: the mount point of a service, whose disk may hang, or a directory such as
 // /run, whose files come and go. That is why it resolves symbolic links itself.
@@ -71,7 +71,8 @@ func configFolder(file string) string {
 	return "/etc/" + top
 }
 
-// addConfig notes a path that a unit names, with the application's directory around it.
+// addConfig makes a root of a path that a unit names. In an application's own directory in /etc, that whole directory
+// is compared. In a directory of the system, only the path itself is.
 func (s *survey) addConfig(file string) {
 	if folder := configFolder(file); folder != "" {
 		s.roots[folder] = true
@@ -84,7 +85,7 @@ func (s *survey) addConfig(file string) {
 func (s *survey) addFiles(ctx context.Context) {
 	for _, root := range slices.Sorted(maps.Keys(s.roots)) {
 		found, err := s.files.tree(root, s.Exclude)
-		s.fail(err)
+		s.fail(err) // It notes the first error, and ignores nil.
 		if len(found) >= maxFiles {
 			found = []file{summarize(root, found)}
 		}
@@ -98,6 +99,7 @@ func (s *survey) addFiles(ctx context.Context) {
 	}
 }
 
+// summarize returns one entry that stands for all files of a tree.
 func summarize(root string, all []file) file {
 	sum := file{name: root}
 	for _, f := range all {
@@ -115,6 +117,7 @@ func printable(name string) string {
 
 // file is what is known of a regular file or a symbolic link.
 type file struct {
+	// hash is what the nodes compare. revision only tells whether the file has changed on this node.
 	name, hash, revision string
 	mode                 fs.FileMode
 	owner                owner
@@ -122,7 +125,8 @@ type file struct {
 
 // files reads the files of this node, except for those on the services' file systems.
 type files struct {
-	fs  platform.FS
+	fs platform.FS
+	// key is nil if the node lacks the cluster's secret. No content is compared then.
 	key []byte
 	// foreign has the directories that are never entered.
 	foreign map[string]bool
@@ -132,9 +136,11 @@ type files struct {
 	trees map[string][]file
 }
 
+// begin starts a round. points are the mount points of all services. They are foreign under their own names, and also
+// under the names that they have once the links in their parent directories are resolved.
 func (f *files) begin(key []byte, points []string) {
 	if !bytes.Equal(key, f.key) {
-		f.hashes = nil
+		f.hashes = nil // They were made with another key.
 	}
 	f.key = key
 	f.earlier, f.hashes = f.hashes, map[string]string{}
@@ -173,7 +179,7 @@ func (f *files) resolve(name string) (target string, local bool) {
 			return "", false
 		}
 		link, err := f.fs.Readlink(next)
-		if err != nil {
+		if err != nil { // It is not a link, or does not exist.
 			target, name = next, rest
 			continue
 		}
@@ -236,7 +242,7 @@ func (f *files) glob(pattern string) (all []string) {
 	return all
 }
 
-// tree returns up to maxFiles files at and below a path. Only there does it follow a link to a directory.
+// tree returns up to maxFiles files at and below a path. It follows a link to a directory only in root itself.
 func (f *files) tree(root string, exclude resource.Exclusions) ([]file, error) {
 	index := fmt.Sprintln(root, exclude)
 	if found, known := f.trees[index]; known {
@@ -247,7 +253,7 @@ func (f *files) tree(root string, exclude resource.Exclusions) ([]file, error) {
 		return nil, nil
 	}
 	if !isBelow(root, "/etc") && withoutUsr(root) == withoutUsr(target) {
-		root = target // Releases of systemd differ in which of the two names they use.
+		root = target // /lib may be a link to /usr/lib, and releases of systemd differ in which name they report.
 	}
 	w := walk{files: f, exclude: slices.Concat(ignored, exclude)}
 	err := w.visit(root, target)
@@ -264,7 +270,8 @@ type walk struct {
 	found   []file
 }
 
-// visit adds what has a name, and is found at a path whose directories are no links.
+// visit adds a file or a directory. name is its path as it is reported, and at is the same path with the links in its
+// directories resolved. A file that has vanished is no error.
 func (w *walk) visit(name, at string) error {
 	if len(w.found) >= maxFiles {
 		return nil
@@ -294,13 +301,14 @@ func (w *walk) add(name, at string, info fs.FileInfo) error {
 		return err
 	case fs.ModeSymlink:
 		return w.addLink(name, at)
-	case 0:
+	case 0: // This is a regular file. Devices, pipes and sockets are left out.
 		hash, err := w.hashContent(at, info)
 		if err != nil {
 			return err
 		}
 		revision := fmt.Sprint(at, info.ModTime().UTC().Format(time.RFC3339Nano), info.Size())
-		w.found = append(w.found, file{name, hash, revision, info.Mode(), ownerOf(info)})
+		w.found = append(w.found,
+			file{name: name, hash: hash, revision: revision, mode: info.Mode(), owner: ownerOf(info)})
 	}
 	return nil
 }
@@ -339,7 +347,7 @@ func (f *files) hashContent(name string, info fs.FileInfo) (string, error) {
 	}
 	defer content.Close()
 	if now, err := content.Stat(); err != nil || !now.Mode().IsRegular() {
-		return "", fs.ErrNotExist
+		return "", fs.ErrNotExist // The file that was listed is gone, so visit skips it.
 	}
 	mac := hmac.New(sha256.New, f.key)
 	fmt.Fprintln(mac, info.Size())

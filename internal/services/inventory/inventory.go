@@ -54,18 +54,23 @@ type Unit struct {
 	Required bool `json:"required,omitempty"`
 }
 
-// Applications returns those of a configuration, and the mount points of all its services. nodes are the names of all
-// nodes.
+// Applications returns the applications of a configuration, and the mount points of all its services. nodes are the
+// names of all nodes.
 func Applications(set *resource.Set, nodes []string) (all []Application, points []string) {
 	units := map[string][]Unit{}
-	for _, c := range slices.DeleteFunc(rivals.Claims(set, ""), func(c rivals.Claim) bool { return !c.Own }) {
+	const anyNode = ""
+	for _, c := range rivals.Claims(set, anyNode) {
+		// A claim is what only the cluster may start. Own marks that of a <systemd> or <script>, which has one unit.
+		if !c.Own {
+			continue
+		}
 		for _, service := range c.Services {
 			units[service] = append(units[service], Unit{Name: c.Units[0], Resource: c.Resource, Required: c.Required})
 		}
 	}
 	for _, top := range set.Tree {
 		a := Application{Service: top.ID(), Units: units[top.ID()], Exclude: top.Exclusions()}
-		providers := 0
+		providers := 0 // These are resources whose start may bring disks that cluster.conf does not name.
 		top.All(func(x *resource.Node) {
 			if point := x.Resource.Value("mountpoint"); path.IsAbs(point) {
 				a.Points = append(a.Points, path.Clean(point))
@@ -91,7 +96,7 @@ type Request struct {
 	Application
 	// Uses are the units and accounts that the other nodes have found it to use.
 	Uses []string `json:"uses,omitempty"`
-	// Reference has the IDs that the data belong to.
+	// Reference has the IDs of the users and groups that own the data.
 	Reference Reference `json:"reference,omitzero"`
 	// Data says what the mount points have on this node.
 	Data DataState `json:"-"`
@@ -154,19 +159,21 @@ type survey struct {
 	items map[string]api.InventoryItem
 	// roots are the files and directories to compare.
 	roots map[string]bool
-	// uses becomes api.Inventory.Uses. An account is true if the application itself runs with it.
+	// uses has the units and accounts that were found, and becomes api.Inventory.Uses. The value is true only for an
+	// account with which the application itself runs.
 	uses map[string]bool
 	// running names the units that are active, and processes are theirs.
 	running   []string
 	processes []int
 	lacks     []api.Shortfall
-	// spareID is the last result of freeID.
+	// spareID is the last unused user or group ID that a piece of advice has proposed.
 	spareID int
 	// err is the first thing that could not be found out.
 	err error
 }
 
-// Take examines an application. It fails rather than return a partial inventory, which would look like a difference.
+// Take examines an application. If anything could not be found out, it returns an error, and the result must not be
+// used: a partial inventory would look like a difference.
 func (c *Collector) Take(ctx context.Context, r Request) (Result, error) {
 	s := &survey{
 		Collector: c, Request: r,
@@ -175,30 +182,30 @@ func (c *Collector) Take(ctx context.Context, r Request) (Result, error) {
 	s.addUnits(ctx)
 	s.addFiles(ctx)
 	owners := s.dataOwners(ctx)
-	x := api.Inventory{Service: r.Service, Uses: slices.Sorted(maps.Keys(s.uses)), Running: s.running != nil}
+	inv := api.Inventory{Service: r.Service, Uses: slices.Sorted(maps.Keys(s.uses)), Running: s.running != nil}
 	// Every node examines the units and accounts that any node has found, so that the inventories can be compared.
-	uses := slices.Compact(slices.Sorted(slices.Values(slices.Concat(x.Uses, r.Uses))))
+	uses := slices.Compact(slices.Sorted(slices.Values(slices.Concat(inv.Uses, r.Uses))))
 	s.addAccounts(ctx, uses)
 	s.checkIDs(ctx)
 	maps.DeleteFunc(s.items, func(name string, _ api.InventoryItem) bool { return r.Exclude.Match(name) })
 	for _, name := range owners {
 		if item, exists := s.items[name]; exists {
-			x.DataOwners = append(x.DataOwners, api.InventoryItem{Name: name, Value: item.Value})
+			inv.DataOwners = append(inv.DataOwners, api.InventoryItem{Name: name, Value: item.Value})
 		}
 	}
 	// Only inventories with the same scope are compared. It covers the key of the hashes, and what was examined.
-	x.Scope = c.files.hash(fmt.Sprint(uses, r.Points, r.Exclude))
-	return Result{Inventory: inventorydiff.WithItems(x, s.items), Lacks: s.lacks}, cmp.Or(s.err, ctx.Err())
+	inv.Scope = c.files.hash(fmt.Sprint(uses, r.Points, r.Exclude))
+	return Result{Inventory: inventorydiff.WithItems(inv, s.items), Lacks: s.lacks}, cmp.Or(s.err, ctx.Err())
 }
 
 // fail notes an error, which may be nil.
 func (s *survey) fail(err error) { s.err = cmp.Or(s.err, err) }
 
 // lack notes that a resource cannot start because of an item. Each item is reported once.
-func (s *survey) lack(resource, item, text string) {
+func (s *survey) lack(resourceID, item, text string) {
 	subject := inventorydiff.Noun(item) + " "
 	reported := slices.ContainsFunc(s.lacks, func(x api.Shortfall) bool { return strings.HasPrefix(x.Text, subject) })
 	if !reported && !s.Exclude.Match(item) {
-		s.lacks = append(s.lacks, api.Shortfall{Service: s.Service, Resource: resource, Text: subject + text})
+		s.lacks = append(s.lacks, api.Shortfall{Service: s.Service, Resource: resourceID, Text: subject + text})
 	}
 }

@@ -16,7 +16,8 @@ import (
 
 // This file asks dpkg or rpm which package a unit or a program belongs to. The version of that package is compared
 // between the nodes. Its files below /etc, and the owners of its directories below /var, show which configuration and
-// accounts belong to the application.
+// accounts belong to the application. The results go into a survey, which is one examination of an application: its
+// items are the values to compare, and its roots the files and directories to compare.
 
 // listLimit bounds the listing of all packages. Our choice: it takes a second or two.
 const listLimit = 30 * time.Second
@@ -32,12 +33,12 @@ type packageManager struct {
 // packageManagers has dpkg first, because a Debian machine may have an empty database of rpm.
 var packageManagers = []packageManager{
 	{
-		[]string{"/var/lib/dpkg/status"},
-		[]string{"dpkg-query", "-W", "-f", `${Package} ${Version} ${source:Package}\n${db-fsys:Files}\n`},
+		databases: []string{"/var/lib/dpkg/status"},
+		command:   []string{"dpkg-query", "-W", "-f", `${Package} ${Version} ${source:Package}\n${db-fsys:Files}\n`},
 	},
 	{
-		[]string{"/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db"},
-		[]string{"rpm", "-qa", "--nosignature", "--nodigest",
+		databases: []string{"/var/lib/rpm/rpmdb.sqlite", "/var/lib/rpm/Packages", "/var/lib/rpm/Packages.db"},
+		command: []string{"rpm", "-qa", "--nosignature", "--nodigest",
 			"--qf", `%{NAME} %{EVR} %{SOURCERPM}\n[ %{FILENAMES}\n]`},
 	},
 }
@@ -45,7 +46,8 @@ var packageManagers = []packageManager{
 // Packages remembers what is installed, until the package database changes. The zero value is ready for use by any
 // goroutine.
 type Packages struct {
-	mu    sync.Mutex
+	mu sync.Mutex
+	// stamp identifies the state of the database from which index was made.
 	stamp string
 	index *packageIndex
 }
@@ -60,13 +62,14 @@ type packageIndex struct {
 	config, state map[string][]string
 }
 
-// load returns the index. It is empty on a machine without a package manager.
+// load returns the index. It is empty on a machine without a package manager. It is never nil: with an error, it may
+// be incomplete, and is not kept.
 func (p *Packages) load(ctx context.Context, env platform.Env) (*packageIndex, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, manager := range packageManagers {
 		stamp := stampOf(env.FS, manager.databases...)
-		if stamp == "" {
+		if stamp == "" { // Its database is missing or empty.
 			continue
 		}
 		if stamp == p.stamp {
@@ -82,7 +85,9 @@ func (p *Packages) load(ctx context.Context, env platform.Env) (*packageIndex, e
 }
 
 func (m packageManager) list(ctx context.Context, runner platform.Runner) (*packageIndex, error) {
-	x := &packageIndex{map[string]*installedPackage{}, map[string][]string{}, map[string][]string{}}
+	x := &packageIndex{
+		owners: map[string]*installedPackage{}, config: map[string][]string{}, state: map[string][]string{},
+	}
 	current := new(installedPackage)
 	out := &lineWriter{onLine: func(line string) {
 		if file, isFile := strings.CutPrefix(line, " "); isFile {
@@ -127,11 +132,11 @@ func (x *packageIndex) isBaseSystem(p *installedPackage) bool {
 // have the same source. It reports whether there is one.
 func (s *survey) addPackageOf(ctx context.Context, file string) bool {
 	target, local := s.files.resolve(file)
-	if !local {
+	if !local { // It may lie on the disk of a service, which must not be touched.
 		return false
 	}
 	index, err := s.packages.load(ctx, s.node.Env)
-	s.fail(err)
+	s.fail(err) // An error fails the survey at its end, so it does no harm to go on with an incomplete index.
 	p := index.owners[withoutUsr(target)]
 	if p == nil {
 		return false
@@ -140,12 +145,13 @@ func (s *survey) addPackageOf(ctx context.Context, file string) bool {
 		return true
 	}
 	s.items[inventorydiff.Package+p.name] = api.InventoryItem{Value: p.version}
-	for _, file := range index.config[p.source] {
-		// Packages also list the directories that they share, such as /etc/cron.d.
-		if folder := configFolder(file); folder != "" {
+	for _, entry := range index.config[p.source] {
+		// A directory of its own, such as /etc/nginx, is compared as a whole. In one that packages share, such as
+		// /etc/cron.d, only the files of this package count.
+		if folder := configFolder(entry); folder != "" {
 			s.roots[folder] = true
-		} else if !s.files.isFolder(file) {
-			s.roots[file] = true
+		} else if !s.files.isFolder(entry) {
+			s.roots[entry] = true
 		}
 	}
 	for _, folder := range index.state[p.source] {

@@ -19,6 +19,10 @@ import (
 // this node so that the nodes can be compared. From each unit it learns the "roots" (files and directories to compare)
 // and the "uses" (units and accounts). A "lack" is something without which the unit cannot start here. The "parts" of
 // a unit are the other units that belong to it, and its "triggers" are its socket, timer and path units.
+//
+// s.Units and s.Uses come from the request: the application's units, and the uses that other nodes have found. s.roots
+// and s.uses collect this node's result. In s.uses the keys count; a value is true only for an account with which the
+// application itself runs. s.fail keeps the first error of the survey, and ignores nil.
 
 // addUnits examines the units of the application, with their parts and triggers.
 func (s *survey) addUnits(ctx context.Context) {
@@ -50,6 +54,7 @@ func (s *survey) addUnits(ctx context.Context) {
 	s.addUnitsOfOthers(ctx)
 }
 
+// isTransient reports whether a unit was made at run time, so that it has no files to compare.
 func isTransient(u *platform.Unit) bool { return u.File == "transient" }
 
 func (s *survey) describe(ctx context.Context, names ...string) ([]platform.Unit, error) {
@@ -78,6 +83,7 @@ var configPath = lazyregexp.New(`(?:^|[\s=:,"']|^-\w)(/etc/[\w./@+-]+)`)
 
 // addUnit notes the files, accounts and packages that a unit names.
 func (s *survey) addUnit(ctx context.Context, u *platform.Unit) {
+	// The unit is defined by its unit file, or by the file that this was generated from, such as an init script.
 	definition := cmp.Or(u.Source, u.Setup.Fragment)
 	s.roots[definition] = true
 	s.roots["/etc/systemd/system/"+u.Name+".d"] = true // systemd knows a new drop-in only after a reload.
@@ -91,6 +97,7 @@ func (s *survey) addUnit(ctx context.Context, u *platform.Unit) {
 			s.roots[match] = true
 		}
 	}
+	// By custom, the configuration of "web@1.service" has the name "web".
 	name, _, _ := strings.Cut(strings.TrimSuffix(u.Name, path.Ext(u.Name)), "@")
 	customary := []string{name, name + ".conf", "default/" + name, "sysconfig/" + name}
 	for _, file := range slices.Concat(customary, u.Setup.ConfigDirs) {
@@ -104,21 +111,24 @@ func (s *survey) addUnit(ctx context.Context, u *platform.Unit) {
 	for _, account := range accountsOf(u) {
 		s.uses[account] = true
 	}
-	if !s.addPackageOf(ctx, definition) {
+	packaged := s.addPackageOf(ctx, definition)
+	if !packaged {
 		s.addPrograms(ctx, u)
 	}
 }
 
 // isOwnDropIn reports whether a drop-in belongs to the application. Ours do not, nor do those for all units of a type.
 func isOwnDropIn(u *platform.Unit, file string) bool {
-	forAll := "."+path.Base(path.Dir(file)) == path.Ext(u.Name)+".d"
+	forAll := "."+path.Base(path.Dir(file)) == path.Ext(u.Name)+".d" // Its folder has a name such as service.d.
 	return !forAll && !strings.Contains(path.Base(file), "haobox")
 }
 
 // addPrograms notes the packages of the programs that an administrator's own unit runs, or else those programs.
 func (s *survey) addPrograms(ctx context.Context, u *platform.Unit) {
 	for _, program := range u.Programs {
-		if file := s.findProgram(program); !s.addPackageOf(ctx, file) {
+		file := s.findProgram(program)
+		packaged := s.addPackageOf(ctx, file)
+		if !packaged {
 			s.roots[file] = true
 		}
 	}
@@ -160,12 +170,13 @@ func (s *survey) checkUnit(ctx context.Context, resource string, u *platform.Uni
 		}
 	}
 	for _, file := range u.Setup.Commands {
-		if !u.Setup.OwnRoot && s.lacksFile(file) {
+		if !u.Setup.OwnRoot && s.lacksFile(file) { // A unit with its own root directory finds its programs there.
 			s.lack(resource, file.Path, needed+"install that program on "+s.node.Name)
 		}
 	}
 	for _, account := range accountsOf(u) {
-		if s.lookUp(ctx, account, keepShortfall).id == "" {
+		found := s.lookUp(ctx, account, keepShortfall) // keepShortfall is how long an absence stays in the cache.
+		if found.id == "" {
 			s.lack(resource, account, needed+s.adviseAccount(ctx, account))
 		}
 	}
@@ -183,7 +194,7 @@ func (s *survey) lacksFile(file platform.UnitFile) bool {
 		return s.findProgram(file.Path) == ""
 	}
 	if s.LateFiles && !isBelow(file.Path, systemFolders...) {
-		return false
+		return false // Another resource, such as a file system, may provide the file when the service starts.
 	}
 	return !slices.ContainsFunc(s.files.glob(file.Path), func(match string) bool { return !s.files.missing(match) })
 }

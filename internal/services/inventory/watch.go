@@ -45,7 +45,7 @@ type watched struct {
 
 // Round is what the cluster looks like at one moment.
 type Round struct {
-	// Applications and Points are the results of the function Applications.
+	// Applications are the services that have units or init scripts. Points are the mount points of all services.
 	Applications []Application
 	Points       []string
 	// Secret is that of the cluster, or nil.
@@ -55,8 +55,10 @@ type Round struct {
 
 // Outcome is what a round has found.
 type Outcome struct {
+	// Report is for the other nodes.
 	Report api.Inventories
-	Lacks  []api.Shortfall
+	// Lacks is what would make a start on this node fail.
+	Lacks []api.Shortfall
 	// Fault says why a service has kept its earlier result, or is "".
 	Fault string
 }
@@ -64,7 +66,8 @@ type Outcome struct {
 // NewWatch returns a watch that uses a collector.
 func NewWatch(c *Collector) *Watch { return &Watch{collector: c} }
 
-// Check runs a round. If that is slow or hangs, it returns the earlier outcome, and the next call waits again.
+// Check runs a round. If that is slow or hangs, it returns the earlier outcome. The round goes on in its
+// goroutine, and the next call ignores its own r and waits for that round again.
 func (w *Watch) Check(ctx context.Context, r Round) Outcome {
 	if w.pending == nil {
 		done := make(chan Outcome, 1)
@@ -98,7 +101,7 @@ func (w *Watch) run(ctx context.Context, r Round) (out Outcome) {
 		}
 		w.services[a.Service] = s
 		out.Lacks = append(out.Lacks, s.Lacks...)
-		if s.Inventory.Service != "" {
+		if s.Inventory.Service != "" { // Otherwise no inventory of it has been taken yet.
 			all = append(all, s.Inventory)
 		}
 	}
@@ -110,10 +113,12 @@ func (w *Watch) run(ctx context.Context, r Round) (out Outcome) {
 	return out
 }
 
-// examine takes the inventory of one application. With an error, the earlier result stays.
+// examine takes the inventory of one application. s is what the last round has found, and its result stays after an
+// error.
 func (w *Watch) examine(ctx context.Context, a Application, view inventorydiff.View, s watched) (watched, error) {
 	others := view.Others.Of(a.Service)
 	r := Request{Application: a, Uses: others.Uses()}
+	// Where the service runs, its data can be examined. Elsewhere, the IDs of their owners come from the reference.
 	if view.Started[a.Service] {
 		r.Data = DataMounted
 	} else if a.Points != nil {

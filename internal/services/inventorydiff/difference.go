@@ -11,16 +11,21 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// This file compares the inventories of one service, and describes each difference. An item is a file, an account or a
-// package. Items are divided into buckets by their names, and a node lists only the items of the buckets that differ;
-// a "set" is a bit mask of buckets. The "scope" is a hash of the key and of what was examined. An administrator
-// accepts a difference by putting its fingerprints into cluster.conf.
+// This file compares the inventories that the nodes have of one service, and describes each difference. An inventory
+// lists what the application needs on a node. Each item is a file (named by its absolute path), an account
+// ("user:NAME", "group:NAME") or a package ("package:NAME").
+//
+// Items are divided into buckets by their names, and a node lists only the items of the buckets that differ; a "set"
+// is a bit mask of buckets. Files are hashed with a key. The "scope" is a hash of that key and of what was examined,
+// so only inventories of the same scope can be compared. An administrator accepts a difference by putting its
+// fingerprints into cluster.conf.
 
 // Difference is an item that is not the same on all nodes.
 type Difference struct {
 	// Text is a clause that names the item and the nodes.
 	Text string
-	// Fingerprints has one for the item on each node. The difference is accepted as long as all of them are.
+	// Fingerprints has one for the item on each node. The difference is accepted as long as all of them are. It is nil
+	// if there were too many differences to list, which cannot be accepted.
 	Fingerprints []string
 }
 
@@ -35,8 +40,9 @@ func (n Nodes) Remarks(accepted []string) (texts []string) {
 	return texts
 }
 
-// Differences compares the inventories. It leaves out the owners of the data, for which a difference is a problem.
-// Nodes that use different keys or configurations, as they do briefly after a change, are not compared.
+// Differences compares the inventories. It leaves out the accounts that own the service's data: a difference in those
+// is reported elsewhere, as a problem instead of a remark. Nodes with different scopes, which they have briefly after
+// a change of the key or the configuration, are not compared.
 func (n Nodes) Differences() (all []Difference) {
 	scopes := map[string]bool{}
 	for _, x := range n {
@@ -54,15 +60,16 @@ func (n Nodes) differences() (all []Difference) {
 	if len(nodes) < 2 {
 		return nil
 	}
-	set := n.differingFrom(n[nodes[0]])
+	set := n.differingFrom(n[nodes[0]]) // Any node can serve as the reference.
 	if set == 0 {
 		return nil
 	}
 	if slices.ContainsFunc(nodes, func(node string) bool { return n[node].Truncated }) {
 		return []Difference{{Text: "there are too many differences between " + strings.Join(nodes, ", ") + " to list"}}
 	}
+	// Compare only the buckets that all nodes have listed. A node that has just learned of a difference follows soon.
 	for _, x := range n {
-		set &= x.Listed // A node that has just learned of a difference lists its bucket in a moment.
+		set &= x.Listed
 	}
 	rows := n.rows(set)
 	for _, name := range slices.SortedFunc(maps.Keys(rows), filesLast) {
@@ -88,14 +95,16 @@ func (n Nodes) rows(set uint16) map[string]map[string]api.InventoryItem {
 	return rows
 }
 
-// filesLast sorts names. Another version of a package often explains why its files differ.
+// filesLast orders the names of items, with accounts and packages before files. Another version of a package often
+// explains why its files differ.
 func filesLast(a, b string) int {
 	if path.IsAbs(a) != path.IsAbs(b) {
-		return cmp.Compare(b, a) // A slash comes before all letters.
+		return cmp.Compare(b, a) // A slash sorts before all letters, so the reverse order puts the file last.
 	}
 	return cmp.Compare(a, b)
 }
 
+// ownsData reports whether a node that runs the service has found files of this account on its file systems.
 func (n Nodes) ownsData(account string) bool {
 	isAccount := func(o api.InventoryItem) bool { return o.Name == account }
 	for _, x := range n {
@@ -114,7 +123,8 @@ type row struct {
 	items map[string]api.InventoryItem
 }
 
-// groupBy returns the different values of a field, and for each the nodes that have it.
+// groupBy returns the different values of a field. nodes[i] lists the nodes that have values[i], separated by commas.
+// A node that lacks the item has the value "".
 func (r row) groupBy(field func(api.InventoryItem) string) (values, nodes []string) {
 	for _, node := range r.nodes {
 		value := field(r.items[node])
@@ -130,8 +140,9 @@ func (r row) groupBy(field func(api.InventoryItem) string) (values, nodes []stri
 // describe says how the item differs, or returns "" if it does not.
 func (r row) describe() string {
 	if names, nodes := r.groupBy(func(x api.InventoryItem) string { return x.Name }); len(names) > 1 {
-		absent := slices.Index(names, "")
-		return fmt.Sprintf("%s exists on %s but not on %s", Noun(r.name), nodes[1-absent], nodes[absent])
+		// There are exactly two groups: the nodes that have the item, and those that lack it.
+		present, absent := slices.Index(names, r.name), slices.Index(names, "")
+		return fmt.Sprintf("%s exists on %s but not on %s", Noun(r.name), nodes[present], nodes[absent])
 	}
 	if values, nodes := r.groupBy(func(x api.InventoryItem) string { return x.Value }); len(values) > 1 {
 		return r.describeValues(values, nodes)
@@ -155,6 +166,8 @@ func (r row) describeValues(values, nodes []string) string {
 	return Noun(r.name) + " has ID " + strings.Join(values, " and ")
 }
 
+// fingerprints returns Difference.Fingerprints. For a file it uses Revision, which changes with each edit. Unlike the
+// hash in Value, that does not depend on the key, so an accepted difference survives a change of the key.
 func (r row) fingerprints() (all []string) {
 	for _, node := range r.nodes {
 		all = append(all, Fingerprint(node, r.name, cmp.Or(r.items[node].Revision, r.items[node].Value)))

@@ -1,8 +1,9 @@
 // Package inventorydiff finds the differences between the inventories that the nodes have taken of an application,
 // and puts them into words. Package inventory takes them. The preflight and the status both ask this package.
 //
-// The items of an inventory are divided into buckets by their names. A node reports one hash for each bucket, and
-// lists the items only of those buckets whose hashes differ on another node.
+// An inventory lists what an application uses on one node: files, accounts, packages and systemd units. Its items are
+// divided into buckets by their names. A node reports one hash for each bucket (Sums), and lists the items only of
+// those buckets whose hashes differ on another node. A set of buckets, such as Listed, is a bit mask.
 package inventorydiff
 
 import (
@@ -49,6 +50,7 @@ type Reports map[string]api.Inventories
 func (r Reports) Of(service string) Nodes {
 	all := Nodes{}
 	for node, report := range r {
+		// Report has sorted the services by name.
 		if i, found := slices.BinarySearchFunc(report.Services, api.Inventory{Service: service}, byService); found {
 			all[node] = report.Services[i]
 		}
@@ -92,7 +94,8 @@ func inBuckets(items []api.InventoryItem, set uint16) (found []api.InventoryItem
 	return found
 }
 
-// WithItems returns an inventory that lists all of some items, which are given by their names.
+// WithItems returns x as a complete inventory of the items: it lists all buckets, and has their hashes. The keys of
+// the map become the names of the items.
 func WithItems(x api.Inventory, items map[string]api.InventoryItem) api.Inventory {
 	x.Listed, x.Items, x.Sums = allBuckets, nil, nil
 	var contents [buckets][]byte
@@ -109,7 +112,8 @@ func WithItems(x api.Inventory, items map[string]api.InventoryItem) api.Inventor
 	return x
 }
 
-// inScope returns the inventories that can be compared with one that has a scope.
+// inScope returns the inventories that have the given scope and a hash for each bucket. The scope is a hash of what
+// was examined and of the key that was used, so only those can be compared with each other.
 func (n Nodes) inScope(scope string) Nodes {
 	same := maps.Clone(n)
 	maps.DeleteFunc(same, func(_ string, x api.Inventory) bool {
@@ -118,7 +122,8 @@ func (n Nodes) inScope(scope string) Nodes {
 	return same
 }
 
-// differingFrom returns the set of buckets in which any of the inventories differs from x. All have the same scope.
+// differingFrom returns the set of buckets in which any of the inventories differs from x. n must be a result of
+// inScope, so that all Sums have the full length.
 func (n Nodes) differingFrom(x api.Inventory) (set uint16) {
 	for _, other := range n {
 		for i := range x.Sums {
@@ -130,7 +135,8 @@ func (n Nodes) differingFrom(x api.Inventory) (set uint16) {
 	return set
 }
 
-// Report returns what a node tells the others about its complete inventories.
+// Report returns what a node tells the others about its own inventories, which must come from WithItems. A service
+// whose differing items do not fit into the rest of itemBudget is reported with its hashes alone.
 func Report(own []api.Inventory, others Reports) (r api.Inventories) {
 	room := itemBudget
 	for _, x := range slices.SortedFunc(slices.Values(own), byService) {

@@ -21,7 +21,8 @@ import (
 type action struct {
 	call *agents.Call
 	m    agents.Machine
-	// data is the data folder, and run is the run-time folder of the resource.
+	// data is the data folder, and run is the run-time folder of the resource. data is "" unless the parameter is an
+	// absolute path, which validation requires.
 	data, run string
 	user      serverUser
 }
@@ -29,12 +30,14 @@ type action struct {
 // serverUser is what the name service has said about the user of the server.
 type serverUser struct {
 	platform.Rights
+	// inDirectory says that the user comes from a directory service such as LDAP.
 	inDirectory bool
 	// err is why the rest is not known.
 	err error
 }
 
-// newAction also confines the file system of the call: root then acts only where the server's user cannot plant links.
+// newAction returns the action for a call. As root, it also replaces c.Env.FS, so that root itself acts only where the
+// server's user cannot plant links. Elsewhere the file system acts with that user's rights.
 func newAction(ctx context.Context, m agents.Machine, c *agents.Call) *action {
 	a := &action{call: c, m: m, run: c.RunFolder(), user: findUser(ctx, m, c)}
 	if path.IsAbs(c.Param("data")) {
@@ -54,7 +57,8 @@ func (a *action) detached() *action {
 	return &own
 }
 
-// meta returns a field of resource.Instance.
+// meta returns something that the cluster manager tells the agent about its instance, such as "on_node". The names are
+// those of resource.Instance.Params. They come as parameters within rgmanager, and otherwise in the environment.
 func (a *action) meta(name string) string {
 	if a.call.Dialect == agents.InProcess {
 		return a.call.Param(resource.MetaPrefix + name)
@@ -79,10 +83,10 @@ func findUser(ctx context.Context, m agents.Machine, c *agents.Call) serverUser 
 		return serverUser{Rights: platform.Rights{UID: os.Getuid(), GID: os.Getgid()}}
 	}
 	u, err := c.User(ctx, c.Param("user"))
-	if platform.Unknown(err) {
+	if platform.Unknown(err) { // The name service has not answered, so the user may well exist.
 		return serverUser{err: err}
 	}
-	if err != nil || u.UID == 0 {
+	if err != nil || u.UID == 0 { // PostgreSQL refuses to run as root.
 		return serverUser{err: agents.Fail(agents.NotInstalled,
 			"this node has no user %q for %s; install PostgreSQL, or correct the user parameter",
 			c.Param("user"), c.Instance())}
@@ -124,7 +128,8 @@ func (a *action) poll(ctx context.Context, limit time.Duration, done func() bool
 	return false
 }
 
-// waitingFor returns the synchronous_standby_names for a node, or for none.
+// waitingFor returns the synchronous_standby_names with which commits wait for a node. For "" they wait for nobody,
+// unless min_copies forbids a commit without a standby. They then wait for noStandby, a name that never connects.
 func (a *action) waitingFor(node string) string {
 	switch {
 	case node != "":
@@ -147,14 +152,17 @@ func (a *action) refuse(format string, args ...any) error {
 		fmt.Errorf(format, args...), cmp.Or(a.meta("service"), "SERVICE"), a.meta("on_node"))
 }
 
-// sharedFile has the shared settings that the server has accepted. The file of configure includes it.
+// sharedFile has the settings that cluster.conf gives all instances, as far as the server has accepted them. confFile
+// includes it.
 func (a *action) sharedFile() string { return a.run + "/private/shared.conf" }
 
-// appliedFile has the sum of the parameters that were taken last, and then why a part of them is not active.
+// appliedFile has the checksum of the parameters "settings" and "hba" as they were last applied. If some of them are
+// not in force, the reason follows on the next line.
 func (a *action) appliedFile() string { return a.run + "/taken" }
 
-// shell returns the command for a line of the administrator, as the server's user. The line may have a password, so it
-// is not among the arguments. It writes data, so it has the umask that the server gives such commands.
+// shell returns the command that runs an administrator's shell line, such as restore_command, in dir as the server's
+// user. The line may have a password, so it goes into the environment and not into the arguments. It writes data, so
+// it has the umask that the server gives such commands.
 func (a *action) shell(line, dir string, limit time.Duration) platform.Cmd {
 	cmd := a.call.Command("/bin/sh")
 	cmd.Args = []string{"sh", "-c", `umask 077; cd "$1" && eval "$HAOBOX_COMMAND"`, "sh", a.call.Env.FS.Path(dir)}

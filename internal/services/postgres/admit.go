@@ -1,4 +1,6 @@
-// This file lets the nodes, and only them, log in to each other's servers.
+// This file lets the nodes, and only them, log in to each other's servers. It keeps a block of lines for them in
+// pg_hba.conf. A "source" is an address from which a node may connect. meta("hosts") is the list of the nodes' names
+// or addresses that rgmanager passes to each action.
 
 package postgres
 
@@ -40,8 +42,9 @@ var hbaLock sync.Mutex
 
 // admission runs admitNodes in the background.
 type admission struct {
+	// task starts the goroutine, and allows only one at a time.
 	task task[error]
-	// run is the last one that was begun, with hosts and at the time began.
+	// run is the last one that was begun, or nil. It began at the time began, with these hosts.
 	run   *attempt[error]
 	hosts string
 	began time.Time
@@ -93,7 +96,8 @@ func (na nodeAccess) admitInBackground(ctx context.Context) {
 	a.run = a.task.start(func(err *error) { *err = na.admitNodes(context.WithoutCancel(ctx), resolveAll) })
 }
 
-// inspectAdmission is the inspection that keeps pg_hba.conf up to date.
+// inspectAdmission is called by each status check, for a primary and a standby alike. It starts an update of
+// pg_hba.conf if one is due, and reports the failure of the last one.
 func (na nodeAccess) inspectAdmission(ctx context.Context, _ bool, found *resource.Health) {
 	na.admitInBackground(ctx)
 	if fault := na.admission.fault; fault != nil {
@@ -144,8 +148,9 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	if changed {
 		na.call.Noticef("Wrote the nodes' entries to %s", file)
 	}
-	if main := na.procs.postmaster(); changed && main != 0 {
-		_ = na.m.Kill(main, agents.SIGHUP) // A server that has just ended reads them at its start.
+	pid := na.procs.postmaster() // It is 0 if the server is not running.
+	if changed && pid != 0 {
+		_ = na.m.Kill(pid, agents.SIGHUP) // A server that has just ended reads them at its start.
 	}
 	return unresolved
 }
@@ -212,7 +217,9 @@ func (na nodeAccess) serviceSources(nodes []source) (all []netip.Addr) {
 		if e.Name != "ip" || err != nil {
 			return
 		}
-		network, _ := netip.ParsePrefix(e.Get("address")) // Without a length, it gets that of the node's network.
+		// An address without a prefix length gets that of the node's network, so Linux does not prefer it. It fails to
+		// parse here, and the zero Prefix contains nothing.
+		network, _ := netip.ParsePrefix(e.Get("address"))
 		mayReach := func(s source) bool {
 			overIPv6 := a.Is6() && s.address.Is6() && !s.address.IsLoopback()
 			return overIPv6 || network.Contains(s.address)

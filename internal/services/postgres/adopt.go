@@ -31,11 +31,14 @@ type Server struct {
 	// Obstacles say why it should not be replicated as it is, and what to do.
 	Obstacles []string
 
-	own      instance
-	verifier string // of the password of Login
+	// own gives access to the server, as an action of the agent has it.
+	own instance
+	// verifier is the hash that the server keeps of the password of Login, the role with which standbys log in.
+	verifier string
 }
 
-// setUser records that the server runs as the user with an ID.
+// setUser records that the server runs as the user with an ID, and makes the agent act as that user. Only root can
+// change its user, so otherwise it does nothing.
 func (s *Server) setUser(ctx context.Context, uid string) error {
 	c := s.own.call
 	if !s.own.m.IsRoot {
@@ -49,7 +52,7 @@ func (s *Server) setUser(ctx context.Context, uid string) error {
 		s.Params = []agents.Param{{Name: "user", Value: u.Name}}
 		c.Params = append(c.Params, s.Params...)
 	}
-	// This replaces what an earlier attempt has remembered under the name.
+	// findUser may answer from the cache of package nss. This lookup renews the cached entry for the name.
 	if _, err := nss.FindUser(ctx, c.Env, u.Name, nss.Fresh); err != nil {
 		return err
 	}
@@ -59,18 +62,20 @@ func (s *Server) setUser(ctx context.Context, uid string) error {
 
 // FindServer asks the server in a data folder about itself. The caller must call Close.
 func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data string) (*Server, error) {
+	// There is no resource yet, so "new" stands in for its name. The first query opens the connection, so the errors
+	// before it need no Close.
 	own, err := openInstance(env, m, "new", []agents.Param{{Name: "data", Value: data}})
 	if err != nil {
 		return nil, err
 	}
 	s, c := &Server{own: own}, own.call
-	main := s.own.procs.list().Main()
-	if main == 0 {
+	postmaster := s.own.procs.list().Main() // This needs no pid file of ours, so it finds any server.
+	if postmaster == 0 {
 		return nil, fmt.Errorf("no PostgreSQL server is running in %s; start it, or run this on the node that has "+
 			`the database ("SHOW data_directory" shows the directory)`, data)
 	}
-	s.Unit = unitOf(ctx, c, main)
-	uid, _, _ := strings.Cut(c.ProcStatus(main, "Uid"), " ")
+	s.Unit = unitOf(ctx, c, postmaster)
+	uid, _, _ := strings.Cut(c.ProcStatus(postmaster, "Uid"), " ") // The real user ID comes first.
 	if err := s.setUser(ctx, uid); err != nil {
 		return nil, fmt.Errorf("find the user of the server in %s: %w", data, err)
 	}
@@ -86,23 +91,27 @@ func FindServer(ctx context.Context, env platform.Env, m agents.Machine, data st
 		s.Close()
 		return nil, fmt.Errorf("query the server in %s: %w", data, err)
 	}
-	s.Standby, s.HasLogin, s.verifier = row[0] == "t", row[1] == "t", row[7]
+	s.Standby, s.HasLogin = row[0] == "t", row[1] == "t"
 	port, configFile := row[2], row[3]
+	can := abilities{sends: row[4] == "t", waits: row[5] == "t", listens: row[6] == "t"}
+	s.verifier = row[7]
 	if port != c.Param("port") {
 		s.Params = append(s.Params, agents.Param{Name: "port", Value: port})
 	}
-	if file := path.Join("/", strings.TrimPrefix(configFile, env.FS.Path("/"))); path.Dir(file) != s.own.data {
+	// The server gives a real path, but parameters are relative to the root of env.FS.
+	file := path.Join("/", strings.TrimPrefix(configFile, env.FS.Path("/")))
+	if path.Dir(file) != s.own.data {
 		s.Params = append(s.Params, agents.Param{Name: "config_file", Value: file})
 	}
-	s.Obstacles = s.findObstacles(abilities{sends: row[4] == "t", waits: row[5] == "t", listens: row[6] == "t"})
+	s.Obstacles = s.findObstacles(can)
 	return s, nil
 }
 
 // unitOf returns the unit of a postmaster, or "". The control group alone does not tell, because a server that was
 // started by hand may be in that of sshd or cron. A unit without a main process, as for an init script, counts if the
 // server is all that runs in it.
-func unitOf(ctx context.Context, c *agents.Call, main int) string {
-	group := agents.SystemService().FindString(c.ReadText(agents.ProcFile(main, "cgroup")))
+func unitOf(ctx context.Context, c *agents.Call, postmaster int) string {
+	group := agents.SystemService().FindString(c.ReadText(agents.ProcFile(postmaster, "cgroup")))
 	unit := path.Base(group)
 	notItsOwn := strings.HasPrefix(unit, "haobox") || unit == "rc-local.service"
 	if group == "" || notItsOwn {
@@ -110,17 +119,17 @@ func unitOf(ctx context.Context, c *agents.Call, main int) string {
 	}
 	o, err := c.Run(ctx, c.Command(systemd.Program, "show", "--property=MainPID", "--", unit))
 	switch pid := strings.TrimPrefix(strings.TrimSpace(o.Stdout), "MainPID="); {
-	case err == nil && pid == strconv.Itoa(main):
+	case err == nil && pid == strconv.Itoa(postmaster):
 		return unit
-	case err != nil || pid != "0":
+	case err != nil || pid != "0": // systemd shows 0 for a unit without a main process.
 		return ""
 	}
 	for _, p := range agents.Processes(c) {
 		inUnit := agents.SystemService().FindString(c.ReadText(agents.ProcFile(p.PID, "cgroup"))) == group
-		if !inUnit || p.PID == main {
+		if !inUnit || p.PID == postmaster {
 			continue
 		}
-		if c.ProcStatus(p.PID, "PPid") != strconv.Itoa(main) {
+		if c.ProcStatus(p.PID, "PPid") != strconv.Itoa(postmaster) {
 			return ""
 		}
 	}
@@ -148,6 +157,7 @@ func (s *Server) findObstacles(can abilities) (found []string) {
 		found = append(found,
 			"it would not listen on the service's address; set listen_addresses = '*', and restart it")
 	}
+	// ALTER SYSTEM writes this file. ownSettings matches the name of a setting there that would break the replication.
 	if m := ownSettings().FindStringSubmatch(s.own.dir.readData("postgresql.auto.conf")); m != nil {
 		found = append(found, "the cluster must set "+m[1]+"; run ALTER SYSTEM RESET "+m[1])
 	}
@@ -227,6 +237,7 @@ func Examine(
 	if err != nil {
 		return nil, err
 	}
+	// The left join yields a row even if the role does not exist.
 	row, err := p.sql.row(ctx, 4, `SELECT 'on' IN (current_setting('wal_log_hints'), current_setting('data_checksums'))
 		AND current_setting('full_page_writes') = 'on',
 		rolcanlogin AND rolreplication AND coalesce(rolvaliduntil > now(), true), rolpassword,
@@ -242,12 +253,13 @@ func Examine(
 			found = append(found, text)
 		}
 	}
-	require(row[0] == "t", "pg_rewind needs full_page_writes, and data checksums or wal_log_hints")
-	require(row[1] == "t", "the role "+Login+" is missing, or may not log in for replication")
-	if row[1] == "t" {
-		require(verifies(row[2], password),
+	canRewind, canLogIn, verifier, mayCallFunctions := row[0] == "t", row[1] == "t", row[2], row[3] == "t"
+	require(canRewind, "pg_rewind needs full_page_writes, and data checksums or wal_log_hints")
+	require(canLogIn, "the role "+Login+" is missing, or may not log in for replication")
+	if canLogIn {
+		require(verifies(verifier, password),
 			"the password of the role "+Login+" differs from the cluster's")
-		require(row[3] == "t", "the role "+Login+" may not call the functions that pg_rewind needs")
+		require(mayCallFunctions, "the role "+Login+" may not call the functions that pg_rewind needs")
 	}
 	return found, nil
 }

@@ -5,6 +5,9 @@
 // past the fork, it can follow as it is. Otherwise it needs a rewind (pg_rewind undoes that WAL) or a rebuild (a new
 // copy of the primary's data). Both discard commits, so they require that the timeline is abandoned: a failover has
 // left it, or an administrator has accepted its loss.
+//
+// Throughout, to is the primary, and own is the WAL of this instance. Three kinds of error tell the caller what to do:
+// needsRebuild asks for a rebuild, retryLater for another attempt, and refuse leaves the data to an administrator.
 
 package postgres
 
@@ -64,6 +67,8 @@ func (sb standby) freezeWAL(ctx context.Context, to *upstream) (walExtent, error
 	if errors.As(err, &lacks) && lacks.backup != 0 {
 		// A backup that was restored without its WAL can get that WAL from the primary, provided that the backup's
 		// timeline is the one that the primary's history has at that position.
+		// lacks.at is its checkpoint, and lacks.backup is where its WAL begins. until keeps the timelines that begin
+		// before its argument, so +1 includes one that begins at the checkpoint.
 		own.system, own.history = lacks.system, to.history.until(lacks.at+1)
 		own.stop, own.end = lacks.backup, lacks.backup
 		if own.history[len(own.history)-1].id == lacks.timeline {
@@ -79,6 +84,8 @@ func (sb standby) freezeWAL(ctx context.Context, to *upstream) (walExtent, error
 // reconcile is the part of align that follows once the data are known to be of the same database as the primary's. It
 // returns nil if they can follow now, perhaps after a rewind, and a rebuildError if they must be replaced.
 func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) error {
+	// ambiguous says that the two histories use one number for different timelines. same is false if the WAL is known
+	// to differ even before the fork. primaryHasWAL says that the primary still has the WAL that this instance needs.
 	fork, ambiguous := own.history.fork(to.history)
 	same, primaryHasWAL, err := sb.remote.compareWAL(ctx, to, own, min(fork, own.end, to.end))
 	if err != nil {
@@ -90,6 +97,7 @@ func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) er
 		if err := sb.checkAbandoned(to, own); err != nil {
 			return err
 		}
+		// The WAL past the fork must also not come from a server that was started outside the cluster.
 		if err := sb.checkTail(ctx, to, own, fork, same); err != nil {
 			return err
 		}
@@ -99,13 +107,14 @@ func (sb standby) reconcile(ctx context.Context, to *upstream, own walExtent) er
 	headsForPrimary := slices.Contains(to.history, heading[len(heading)-1])
 	promotedIndependently := ambiguous || min(fork, own.end) > to.end
 	canCatchUp := contained && headsForPrimary
+	// The cases that a rewind cannot repair come before the rewind.
 	switch {
 	case !same:
 		return needsRebuild("its WAL differs from that of %s on the same timeline", to.node)
 	case !contained && promotedIndependently:
 		return needsRebuild("it was promoted independently of %s, to a timeline with the same number", to.node)
 	case !primaryHasWAL && canCatchUp:
-		return sb.catchUp(ctx, to, own.end)
+		return sb.catchUp(ctx, to, own.end) // It takes the missing WAL from the archive.
 	case !primaryHasWAL:
 		return needsRebuild("it needs WAL from %v on, which %s no longer has", min(fork, own.end), to.node)
 	case !contained:
@@ -138,9 +147,9 @@ func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 	}
 	state := control["Database cluster state"]
 	if sb.procs.postmaster() == 0 && state == "shut down" {
-		return nil
+		return nil // A primary that has shut down cleanly has nothing to replay.
 	}
-	if err := sb.server.replicate(ctx, ""); err != nil {
+	if err := sb.server.replicate(ctx, ""); err != nil { // Without a primary, the server replays only what it has.
 		return err
 	}
 	progress, done := sb.procs.watchProgress(ctx), false
@@ -148,7 +157,7 @@ func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 	sb.poll(ctx, followWait, func() bool {
 		done, err = sb.sql.isTrue(ctx, fmt.Sprintf("pg_last_wal_replay_lsn() >= '%v'", end))
 		if err == nil && !done {
-			_, err = sb.replay.unblock(ctx)
+			_, err = sb.replay.unblock(ctx) // It resumes a paused replay, and ends queries that are in its way.
 		}
 		return done || isHeldBySetting(err)
 	})
@@ -156,7 +165,7 @@ func (sb standby) replayOwn(ctx context.Context, end lsn) error {
 	switch {
 	case done:
 		return nil
-	case isHeldBySetting(err):
+	case isHeldBySetting(err): // A recovery target or an apply delay has stopped the replay.
 		if err := sb.server.stopTemporarily(ctx); err != nil {
 			return err
 		}

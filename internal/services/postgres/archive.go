@@ -7,6 +7,8 @@
 //  3. A new primary marks that WAL as ready, so that its own archiver archives it.
 //
 // Files that the archive may lack and that the new primary does not have are a gap, and are listed in gapFile.
+//
+// A server is identified by the process ID of its postmaster, so that a restart makes earlier results invalid.
 
 package postgres
 
@@ -60,10 +62,10 @@ type archived struct {
 	// primary is the timeline of the primary that has written this record. That server is responsible for archiving
 	// everything after history and next.
 	primary uint64
-	// history is the timeline up to which the history files are archived, and next where the first segment begins
-	// that may not be.
+	// history is the timeline up to which the history files are archived.
 	history uint64
-	next    lsn
+	// next is the start of the first segment that may not be archived yet.
+	next lsn
 	// taken is the highest timeline that was seen in the archive. A promotion must choose a higher one.
 	taken uint64
 }
@@ -104,8 +106,10 @@ const archiveColumns = 6
 type archiveState struct {
 	// saved is its archivedFile, and now is how far its own archiver has got.
 	saved, now archived
-	gap        string
-	segment    lsn
+	// gap is the text of its gapFile.
+	gap string
+	// segment is the size of a WAL segment in bytes.
+	segment lsn
 }
 
 // parseArchiveState reads a row of archiveSQL. The archive is complete up to the segment that is being written and up
@@ -132,9 +136,10 @@ func parseArchiveState(row []string) (s archiveState, err error) {
 	return s, nil
 }
 
-// segmentBegin returns the position in the name of a segment of that size.
+// segmentBegin returns the position at which a segment begins. name is its file name, whose hexadecimal digits the
+// caller has checked, and size is the size of a segment.
 func segmentBegin(name string, size lsn) lsn {
-	high, _ := strconv.ParseUint(name[timelineDigits:2*timelineDigits], 16, 32) // isWALFile has checked the digits
+	high, _ := strconv.ParseUint(name[timelineDigits:2*timelineDigits], 16, 32)
 	low, _ := strconv.ParseUint(name[2*timelineDigits:walNameLength], 16, 32)
 	return lsn(high<<32) + lsn(low)*size
 }
@@ -144,17 +149,19 @@ func segmentBegin(name string, size lsn) lsn {
 type archiveWatch struct {
 	// checking is held during a check, and guards the fields down to mu.
 	checking sync.Mutex
-	// oldest is the next file to be archived, and has been so from the time since. conflict is a file that the archive
-	// already has with different contents.
-	oldest, conflict string
-	since            time.Time
+	// oldest identifies the next file to be archived, and since is when it became the next one.
+	oldest string
+	since  time.Time
+	// conflict is a file that the archive already has with different contents, or "".
+	conflict string
 	// asked is when the archive was last asked for its timelines.
 	asked time.Time
-	// reconciled is the postmaster that has already checked which files of the old primary are in the archive.
+	// reconciled is the postmaster for which a check has already looked up the old primary's files in the archive.
+	// Before that, a failing archiver or a gap is not reported, because the lookup may resolve it.
 	reconciled int
 
 	mu sync.Mutex
-	// problems are those of the server with that main process.
+	// problems are what the last check has found, and server is the postmaster that was running then.
 	problems []resource.Problem
 	server   int
 }
@@ -222,8 +229,10 @@ func (ar archive) startCheck(ctx context.Context) <-chan struct{} {
 		close(ended)
 		return ended
 	}
+	// The check outlives this action, so it gets its own copy of it and its own session. As a status check, it starts
+	// its programs outside the control group of the resource.
 	detached := ar.detached()
-	detached.call.Action = "status" // Its programs are not a part of the resource.
+	detached.call.Action = "status"
 	ar = newArchive(ar.sql.fork(detached))
 	go func() {
 		defer close(ended)
@@ -243,12 +252,14 @@ func (ar archive) startCheck(ctx context.Context) <-chan struct{} {
 func (ar archive) check(ctx context.Context, w *archiveWatch) error {
 	server := ar.procs.postmaster()
 	row, err := ar.sql.row(ctx, 2, "SELECT pg_is_in_recovery(), current_setting('archive_mode')")
-	switch {
-	case err != nil:
+	if err != nil {
 		return err
-	case row[1] == "off":
+	}
+	isStandby, archiveMode := row[0] == "t", row[1]
+	switch {
+	case archiveMode == "off":
 		return ar.forgetArchive(ctx)
-	case row[0] == "t":
+	case isStandby:
 		return ar.copyArchiveState(ctx)
 	}
 	return ar.checkOnPrimary(ctx, w, server)
@@ -296,6 +307,7 @@ func (ar archive) forgetArchive(ctx context.Context) error {
 
 // copyArchiveState makes a standby learn how far its primary has archived. While that is not known, it keeps all WAL.
 func (ar archive) copyArchiveState(ctx context.Context) error {
+	// The cluster manager tells the agent which node is the primary.
 	server, node := ar.procs.postmaster(), ar.meta("primary")
 	const streaming = "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')"
 	if streams, err := ar.sql.isTrue(ctx, streaming); !streams || node == "" {
@@ -335,7 +347,7 @@ func (ar archive) copyArchiveState(ctx context.Context) error {
 	return ar.saveArchived(ctx, s.now)
 }
 
-// saveArchived notes how far the archive is complete, and lets go of the WAL in front of that.
+// saveArchived records how far the archive is complete, and releases the WAL before that position.
 func (ar archive) saveArchived(ctx context.Context, a archived) error {
 	if a.String() != ar.dir.readData(archivedFile) {
 		if err := ar.dir.writeData(archivedFile, a.String()); err != nil {
@@ -393,9 +405,11 @@ func (ar archive) readArchiveState(ctx context.Context) (archiveState, error) {
 }
 
 // unarchivedFiles returns the sorted names of the files of earlier timelines that the archive may lack, including the
-// known gap. from is where the old primary's record ends, or where this server has left that primary's WAL.
+// known gap. from is the position at which those segments begin. That is where the old primary's record ends, or where
+// this server's history has left that primary's timeline, whichever is earlier.
 func (ar archive) unarchivedFiles(ctx context.Context, s archiveState) (wanted []string, from lsn) {
 	own := parseHistory(s.now.primary, ar.dir.readData("pg_wal/"+historyName(s.now.primary)))
+	// A history always ends with the present timeline, which began at the promotion.
 	fork := own[len(own)-1].begin
 	from = min(s.saved.next, fork)
 	if i := slices.IndexFunc(own, func(t timeline) bool { return t.id == s.saved.primary }); i >= 0 {
@@ -407,7 +421,7 @@ func (ar archive) unarchivedFiles(ctx context.Context, s archiveState) (wanted [
 			wanted = append(wanted, historyName(id))
 		}
 	}
-	// The segment of the fork goes on under the new timeline.
+	// The segment that contains the fork is left out, because it is completed and archived under the new timeline.
 	for at := from - from%s.segment; at+s.segment <= fork; at += s.segment {
 		wanted = append(wanted, own.walFile(at, s.segment))
 	}
@@ -454,18 +468,21 @@ func (ar archive) takeOverArchive(ctx context.Context, s archiveState) error {
 // have archived them after this standby last copied its record. This matters only for an archive_command that refuses
 // existing files, as with "test ! -f", which would otherwise fail after each switchover.
 func (ar archive) withoutArchived(ctx context.Context, names []string) []string {
-	if !strings.Contains(ar.dir.adminSetting("archive_command"), " ! -") {
+	refusesExisting := strings.Contains(ar.dir.adminSetting("archive_command"), " ! -")
+	if !refusesExisting {
 		return names
 	}
 	for ; len(names) > 0; names = names[1:] {
-		if _, same, _ := ar.wal.compareArchived(ctx, names[0]); !same { // the archiver will tell of a fault
+		// After an error the file counts as not archived. The archiver then tries it, and reports any fault.
+		_, same, _ := ar.wal.compareArchived(ctx, names[0])
+		if !same {
 			break
 		}
 	}
 	return names
 }
 
-// isInherited reports whether a file of pg_wal belongs to a timeline in front of the present one.
+// isInherited reports whether a file of pg_wal belongs to an earlier timeline than the present one.
 func isInherited(name string, present uint64) bool {
 	id, err := strconv.ParseUint(name[:min(len(name), timelineDigits)], 16, 32)
 	return err == nil && len(name) > timelineDigits && id < present
@@ -478,6 +495,7 @@ func (ar archive) publishProblems(ctx context.Context, w *archiveWatch, server i
 		return "", err
 	}
 	waiting, oldest, now := ar.wal.waitingFiles(), "", ar.call.Env.Clock.Now()
+	// last_failed_wal stays set after a later success, so it counts only while that file is still waiting.
 	if slices.Contains(waiting, row[0]) {
 		failed = row[0]
 	}
@@ -516,16 +534,18 @@ func (ar archive) publishProblems(ctx context.Context, w *archiveWatch, server i
 	return failed, nil
 }
 
-// unblockArchiver helps an archiver past the files that the old primary has archived after all, from failed on. The
-// command of PostgreSQL's manual refuses those forever. Other files are never skipped: an archive_command may write
-// to more places than restore_command reads.
+// unblockArchiver marks the waiting files as done that the old primary has archived after all. It begins at failed,
+// the file on which the archiver is stuck, and stops at the first file that it cannot skip. The archive_command of
+// PostgreSQL's manual would refuse such files forever. Files of the present timeline are never skipped, because an
+// archive_command may write to more places than restore_command reads.
 func (ar archive) unblockArchiver(ctx context.Context, w *archiveWatch, failed string, present uint64) error {
 	defer ar.procs.wakeArchiver()
 	waiting := ar.wal.waitingFiles()
 	w.conflict = ""
 	for _, name := range waiting[max(0, slices.Index(waiting, failed)):] {
 		found, same, err := ar.wal.compareArchived(ctx, name)
-		switch inherited := isInherited(name, present); {
+		inherited := isInherited(name, present)
+		switch {
 		case errors.Is(err, errNoArchive) && inherited:
 			return ar.skipRefused(name, present)
 		case err != nil || !found:
@@ -575,7 +595,8 @@ func (ar archive) recheckGap(ctx context.Context) (err error) {
 			break
 		}
 	}
-	if n == 0 || text != ar.dir.readData(gapFile) { // a person may have removed it
+	// The administrator may have removed gapFile during the lookups, and then it must not be written again.
+	if n == 0 || text != ar.dir.readData(gapFile) {
 		return err
 	}
 	return ar.saveGap(names[n:])

@@ -1,4 +1,7 @@
-// This file makes a standby from a backup, and lets one catch up from the archive.
+// This file makes a standby from a backup, and lets one catch up from the archive. The archive holds old
+// segments of the WAL, and restore_command fetches them. "Follow" is the action that makes a standby replicate from
+// its primary; rgmanager repeats it until that works. The parameter "to" is always that primary: to.history lists its
+// timelines, to.segment is the size of its WAL files, and to.end is where its WAL ends.
 
 package postgres
 
@@ -18,14 +21,19 @@ const catchUpBatch = 1 << 30
 // gapWait is how long a recovery stays at one segment before the agent looks whether anybody has it. Our choice.
 const gapWait = 2 * time.Second
 
-// clone fills the empty folder dir with clone_command. If it reports false, the folder is empty again.
+// clone fills the empty folder dir with the administrator's clone_command, which restores a backup. If it reports
+// false, the folder is empty again, and the caller must copy the data from the primary. locations are the parts of the
+// data that are outside the data folder: the WAL and tablespaces.
 func (sb standby) clone(ctx context.Context, to *upstream, dir string, locations []location) bool {
 	if sb.call.Param("clone_command") == "" {
 		return false
 	}
 	r := newRecovery(sb.sql, dir, sb.action)
-	err := errors.New("the database has tablespaces") // the command would write to the folders of the old ones
-	if !slices.ContainsFunc(locations, func(at location) bool { return at.link != walFolder }) {
+	isTablespace := func(at location) bool { return at.link != walFolder }
+	var err error
+	if slices.ContainsFunc(locations, isTablespace) {
+		err = errors.New("the database has tablespaces") // The command would write to the folders of the old ones.
+	} else {
 		err = r.becomeStandby(ctx, to)
 	}
 	if err == nil {
@@ -49,23 +57,25 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 	if system := control["Database system identifier"]; system != to.system {
 		return fmt.Errorf("the backup is from a different database (system identifier %s, not %s)", system, to.system)
 	}
-	reader, err := r.putSettingsAside()
+	restoreCommand, err := r.putSettingsAside()
 	if err != nil {
 		return err
 	}
 	if err := r.remote.copyHistories(ctx, to, r.wal); err != nil {
 		return err
 	}
-	// With the number of the timeline, the server refuses a backup that is not on the way to it.
+	// Given the primary's timeline, the server refuses a backup that is not on the way to it. That timeline is the
+	// last of its history, which is never empty.
+	primaryTimeline := to.history[len(to.history)-1].id
 	err = r.start(ctx, "standby.signal", r.settings(control)+fmt.Sprintf(
-		"restore_command = %s\nrecovery_target_timeline = '%d'\nprimary_conninfo = %s\n", confQuote(reader),
-		to.history[len(to.history)-1].id, confQuote(r.remote.conninfo(to.host)+" application_name='haobox clone'")))
+		"restore_command = %s\nrecovery_target_timeline = '%d'\nprimary_conninfo = %s\n", confQuote(restoreCommand),
+		primaryTimeline, confQuote(r.remote.conninfo(to.host)+" application_name='haobox clone'")))
 	if err == nil {
-		// An idle primary sends nothing.
+		// An idle primary sends nothing, so make it write some WAL.
 		_, err = r.remote.query(ctx, to, "SET synchronous_commit = local;\n"+emptyCommit)
 	}
 	if err == nil {
-		err = r.awaitStreaming(ctx, to, reader)
+		err = r.awaitStreaming(ctx, to, restoreCommand)
 	}
 	stopErr := r.stop(ctx) // The server must end, whatever has failed.
 	if err := cmp.Or(err, stopErr); err != nil {
@@ -74,6 +84,8 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 	if !slices.Equal(r.wal.ownHistory(), to.history) {
 		return fmt.Errorf("the archive's timeline history differs from that of %s", to.node)
 	}
+	// The backup has old settings, and an old record of what is archived and what the archive may lack. The standby
+	// gets the primary's files instead.
 	present, err := r.remote.readFiles(ctx, to, slices.Concat(settingsFiles, []string{archivedFile, gapFile})...)
 	if err != nil {
 		return err
@@ -89,9 +101,11 @@ func (r *recovery) becomeStandby(ctx context.Context, to *upstream) error {
 
 // awaitStreaming returns when the server has come to the end of the archive, and gets WAL from the primary. It fails
 // if the server stays at a segment that neither of them has.
-func (r *recovery) awaitStreaming(ctx context.Context, to *upstream, reader string) error {
-	var at lsn          // the beginning of the segment that the title of the startup process names
-	var since time.Time // when the server came to that segment, or when it was last looked for
+func (r *recovery) awaitStreaming(ctx context.Context, to *upstream, restoreCommand string) error {
+	// The process title of PostgreSQL's startup process names the segment that it is replaying or waiting for. at is
+	// where that segment begins. since is when the server came to it, or when we last looked for it.
+	var at lsn
+	var since time.Time
 	return r.await(ctx, func() (bool, error) {
 		if r.procs.isReceiving() {
 			return true, nil
@@ -100,7 +114,8 @@ func (r *recovery) awaitStreaming(ctx context.Context, to *upstream, reader stri
 		if name == "" {
 			return false, nil
 		}
-		if start := segmentBegin(name, to.segment); start != at {
+		start := segmentBegin(name, to.segment)
+		if start != at {
 			at, since = start, now
 		}
 		if now.Sub(since) < gapWait || at >= to.end {
@@ -113,7 +128,7 @@ func (r *recovery) awaitStreaming(ctx context.Context, to *upstream, reader stri
 			return false, nil //nolint:nilerr // The server waits for the primary too, up to recoveryStall.
 		}
 		// An archive that cannot be read is of no more use here than one without the segment.
-		if archived, _ := r.wal.fetchWith(ctx, reader, name, nil); archived {
+		if archived, _ := r.wal.fetchWith(ctx, restoreCommand, name, nil); archived {
 			return false, nil
 		}
 		return false, fmt.Errorf("the backup and the archive do not lead up to the WAL of %s: %s is missing",
@@ -133,9 +148,11 @@ func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err erro
 		return lacking
 	}
 	if sb.call.Exists(sb.data + "/backup_label") {
-		err = sb.server.stopTemporarily(ctx) // it waits for its first WAL, and has not seen the history files
+		// The server is still waiting for its first WAL. It must restart to see the new history files.
+		err = sb.server.stopTemporarily(ctx)
 	} else {
-		err = sb.replayOwn(ctx, from) // the last batch first, or pg_wal would fill up
+		// The previous batch must be replayed first, or pg_wal would fill up.
+		err = sb.replayOwn(ctx, from)
 	}
 	if err == nil {
 		err = sb.remote.copyHistories(ctx, to, sb.wal)
@@ -145,7 +162,10 @@ func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err erro
 	}
 	const wholeFile = -1 // It is a size for samePrefix.
 	first, added := from-from%to.segment, 0
-	for at := first; at+to.segment <= to.end && at < first+max(catchUpBatch, 2*to.segment); at += to.segment {
+	// A batch has at least two segments, because the standby may have the first one already. Only segments that the
+	// primary has completed can be in the archive.
+	batchEnd := first + max(catchUpBatch, 2*to.segment)
+	for at := first; at+to.segment <= to.end && at < batchEnd; at += to.segment {
 		name := to.history.walFile(at, to.segment)
 		own := sb.call.Env.FS.Path(sb.data + "/pg_wal/" + name)
 		found, err := sb.wal.fetch(ctx, name, func(file string) error {
@@ -171,13 +191,15 @@ func (sb standby) catchUp(ctx context.Context, to *upstream, from lsn) (err erro
 	if ctx.Err() != nil || added == 0 {
 		return cmp.Or(ctx.Err(), lacking)
 	}
+	// The server runs without a connection to the primary, and so replays what is in pg_wal.
 	if err := sb.server.replicate(ctx, ""); err != nil {
 		return err
 	}
 	return retryLater("it is catching up from the archive, starting at %v", from)
 }
 
-// checkSegment returns nil if a file is the whole segment of that name of the primary's database, and on the disk.
+// checkSegment checks that a file is the complete segment with that name, from the primary's database. It then syncs
+// the file to disk.
 func checkSegment(file, name string, to *upstream) error {
 	f, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {

@@ -23,6 +23,8 @@ import (
 // cluster sets for the role of the instance (this file), and what the administrator shares through cluster.conf
 // (settings.go). It never starts or stops the server of the instance.
 type settings struct {
+	// action is the present call of the agent. It has the parameters (call), the machine (m), the data folder (data)
+	// and the run-time folder (run).
 	*action
 	dir   dataDir
 	procs processes
@@ -56,7 +58,9 @@ func (cf settings) validate(context.Context) error {
 	if err := cf.validateTLS(); err != nil {
 		return err
 	}
-	if cf.rebuildAsked() && !cf.call.Report.Rebuilt {
+	// A rebuild replaces the data with a copy of the primary's.
+	rebuildPending := cf.rebuildAsked() && !cf.call.Report.Rebuilt
+	if rebuildPending {
 		const filled = false // The rebuild will replace whatever the data folder has.
 		return cf.dir.needConfig(filled)
 	}
@@ -65,7 +69,7 @@ func (cf settings) validate(context.Context) error {
 		return err
 	}
 	version := cf.dir.version()
-	number, _ := strconv.Atoi(version)
+	number, _ := strconv.Atoi(version) // A version such as "9.6" gives 0, which is too old as well.
 	switch {
 	case !filled && !cf.mayRebuild():
 		return agents.Fail(agents.NotInstalled,
@@ -84,7 +88,7 @@ func (cf settings) validate(context.Context) error {
 	return cf.dir.needConfig(filled)
 }
 
-// validateTLS checks the parameters of endpoint.
+// validateTLS checks the TLS parameters with which a standby connects to the primary.
 func (cf settings) validateTLS() error {
 	if mode := cf.call.Param("sslmode"); !slices.Contains(sslModes, mode) {
 		return cf.call.Misconfigured("sslmode of %s is %q; it must be one of %s", cf.call.Instance(), mode,
@@ -109,8 +113,8 @@ func (cf settings) validateTLS() error {
 	return nil
 }
 
-// endAutostart keeps Debian's postgresql.service from starting this server, and leaves it the others
-// (pg_createcluster(1), "start.conf").
+// endAutostart keeps Debian's postgresql.service from starting this server, but not from starting others. See
+// "start.conf" in pg_createcluster(1).
 func (cf settings) endAutostart(ctx context.Context) error {
 	file, changed := path.Dir(cf.dir.config())+"/start.conf", false
 	err := cf.asOwner(func() error {
@@ -133,7 +137,12 @@ func (cf settings) endAutostart(ctx context.Context) error {
 }
 
 // runSettings are the settings that change while a server runs.
-type runSettings struct{ conninfo, standbys string }
+type runSettings struct {
+	// conninfo is primary_conninfo. It is "" for a server that follows no primary.
+	conninfo string
+	// standbys is synchronous_standby_names: the standby that commits wait for, or "".
+	standbys string
+}
 
 func standbysLine(standbys string) string {
 	return "synchronous_standby_names = " + confQuote(standbys) + "\n"
@@ -192,15 +201,18 @@ func (cf settings) reconfigure(ctx context.Context, set runSettings) error {
 	if err := cf.configure(set); err != nil {
 		return err
 	}
-	if ok, _ := cf.sql.isTrue(ctx, inForce); ok && before == cf.call.ReadText(cf.confFile()) {
+	applied, _ := cf.sql.isTrue(ctx, inForce) // If the server cannot be asked, it is told to reload anyway.
+	if applied && before == cf.call.ReadText(cf.confFile()) {
 		return nil
 	}
+	// If the server has ended, its PID is 0, which Kill refuses.
 	if err := cf.m.Kill(cf.procs.postmaster(), agents.SIGHUP); err != nil {
 		return fmt.Errorf("reload the server in %s: %w", cf.data, err)
 	}
 	if ok, err := cf.sql.await(ctx, reloadLimit, inForce); ok || err != nil {
 		return err
 	}
+	// Look for the cause: a faulty line, or an ALTER SYSTEM that overrides our file. It only improves the error.
 	rows, _ := cf.sql.query(ctx, `SELECT format('%s, line %s: %s', sourcefile, sourceline,
 		coalesce(error, name || ' belongs to the cluster; end it with ALTER SYSTEM RESET')) FROM pg_file_settings
 		WHERE error IS NOT NULL OR sourcefile LIKE '%.auto.conf'
@@ -209,7 +221,8 @@ func (cf settings) reconfigure(ctx context.Context, set runSettings) error {
 		cmp.Or(strings.Join(slices.Concat(rows...), "; "), "see its log"))
 }
 
-// ownSettings finds those of our settings in postgresql.auto.conf that would break the replication.
+// ownSettings matches the settings that only the cluster may make. In postgresql.auto.conf, which overrides our file,
+// they would break the replication.
 var ownSettings = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?im)^\s*(primary_conninfo|primary_slot_name|synchronous_standby_names|port|` +
 		`recovery_target\w*|recovery_min_apply_delay|external_pid_file)\b`)

@@ -37,19 +37,20 @@ func (d dataDir) readData(name string) (text string) {
 // config returns the administrator's postgresql.conf.
 func (d dataDir) config() string {
 	file := d.call.Param("config_file")
-	if file == "" { // The server's user chooses what Debian's files include.
+	if file == "" {
+		// The search reads Debian's configuration files. The server's user controls those, so it runs as that user.
 		_ = d.asOwner(func() error { file = servers.PostgresConfig(d.call, d.data); return nil })
 	}
 	return cmp.Or(file, d.data+"/postgresql.conf")
 }
 
-// binFolder returns the programs of a major version, or of the newest one for "".
+// binFolder returns the folder with the programs of a major version, or of the newest one for "".
 func (d dataDir) binFolder(version string) (string, error) {
 	choices := []string{d.call.Param("bindir")}
 	if choices[0] == "" {
 		choices = nil
 		versions := []string{version}
-		const newest = 40 // far from today's
+		const newest = 40 // The search counts down from a version far in the future.
 		for v := newest; version == "" && v >= oldestVersion; v-- {
 			versions = append(versions, strconv.Itoa(v))
 		}
@@ -170,7 +171,8 @@ func (d dataDir) markStandby() error {
 	})
 }
 
-// adminSetting returns what the administrator's files say about a setting, or "".
+// adminSetting returns the value of a setting in the files, or "". Unlike configured, it also reads the file that
+// this agent writes for the server to start with, and so sees the agent's defaults and overrides.
 func (d dataDir) adminSetting(name string) (value string) {
 	_ = d.asOwner(func() error {
 		for _, file := range []string{d.data + "/postgresql.auto.conf", d.confFile(), d.config()} {
@@ -188,7 +190,10 @@ func (d dataDir) restoreCommand() string {
 	if command := d.adminSetting("restore_command"); command != "" {
 		return command
 	}
-	if m := documentedCommand().FindStringSubmatch(d.adminSetting("archive_command")); m != nil && m[1] == m[2] {
+	// PostgreSQL's manual archives with "test ! -f FILE && cp %p FILE". m has both of these paths. If they are the
+	// same, the reverse copy restores the file.
+	m := documentedCommand().FindStringSubmatch(d.adminSetting("archive_command"))
+	if m != nil && m[1] == m[2] {
 		return "cp " + m[1] + " %p"
 	}
 	return ""
@@ -221,7 +226,7 @@ func (d dataDir) keptName(kind string) string {
 }
 
 func (d dataDir) syncFolder(dir string) error {
-	f, err := d.call.Env.FS.Open(dir + "/.")
+	f, err := d.call.Env.FS.Open(dir + "/.") // With "/.", a pipe or a device fails instead of blocking.
 	if err != nil {
 		return err
 	}
@@ -229,7 +234,8 @@ func (d dataDir) syncFolder(dir string) error {
 	return f.Sync()
 }
 
-// configured returns the value of a setting in the files of the server, or "".
+// configured returns the value that people have given a setting, or "". ALTER SYSTEM comes first, then the settings
+// that cluster.conf gives all instances, and then postgresql.conf.
 func (d dataDir) configured(name string) (value string) {
 	config := d.config()
 	_ = d.asOwner(func() error {
@@ -268,5 +274,5 @@ func (d dataDir) linkTarget(link string) string {
 	if err != nil || path.IsAbs(target) {
 		return target
 	}
-	return d.call.ResolveMountPoint(d.data+"/"+link, nil)
+	return d.call.ResolveMountPoint(d.data+"/"+link, nil) // This resolves a relative link, mount point or not.
 }

@@ -1,6 +1,9 @@
 // This file logs in to the local server, and notices when a lock holds the login up. A login reads the system
 // catalogs, so a transaction that has locked one of them blocks it. The agent then tries a spare database, template1.
 // If that is blocked too, phase can still tell from the server's files whether it is a primary.
+//
+// readLock returns the lines of postmaster.pid, PostgreSQL's lock file, which has nothing to do with those locks.
+// session.watch outlasts a session. Each of its tasks runs in a goroutine, which concurrent callers share.
 
 package postgres
 
@@ -35,6 +38,7 @@ const (
 	// spareDatabase is used while the catalogs of mainDatabase are locked. No session stays there between actions,
 	// because it would hold up CREATE DATABASE.
 	spareDatabase
+	// databases is their number.
 	databases
 )
 
@@ -54,7 +58,7 @@ type pendingLogin struct {
 	idle atomic.Int64
 }
 
-// dial opens a connection of its own for the caller.
+// dial opens a new connection, which the caller must close. It is to spareDatabase if mainDatabase is blocked.
 func (se session) dial(ctx context.Context) (*pgsql.Conn, error) {
 	conn, err := se.dialDatabase(ctx, mainDatabase)
 	if errors.Is(err, errBlocked) {
@@ -91,7 +95,7 @@ func (se session) findSocket(ctx context.Context) (socket string, stopping bool,
 		return "", false, err
 	}
 	if len(lock) <= lockState || strings.TrimSpace(lock[lockState]) == "starting" {
-		return "", false, errNotReady // a question would only fill its log
+		return "", false, errNotReady // An attempt to log in would only add an error to its log.
 	}
 	if lock[lockSockets] == "" {
 		return "", false, fmt.Errorf("the server in %s has no socket; set unix_socket_directories", se.data)
@@ -106,6 +110,8 @@ func (se session) findSocket(ctx context.Context) (socket string, stopping bool,
 // use up the clients' connections, so only one for each database is under way at a time.
 func (se session) logInUnlessBlocked(ctx context.Context, socket string, db database) (*pgsql.Conn, error) {
 	var conn *pgsql.Conn
+	// ended passes the result of our login to this call, which reads conn only after that. left is closed when this
+	// call returns. background is a copy of the session that another goroutine may use.
 	ended, left, background := make(chan error), make(chan struct{}), se.fork(se.detached())
 	defer close(left)
 	// The login may outlive the caller. It then closes the connection that nobody takes.
@@ -123,13 +129,13 @@ func (se session) logInUnlessBlocked(ctx context.Context, socket string, db data
 			}
 		}
 	}
-	looks := time.NewTicker(lockWait)
-	defer looks.Stop()
+	ticker := time.NewTicker(lockWait)
+	defer ticker.Stop()
 	for {
 		// start returns the login that is under way, which may be an earlier caller's, and begins ours only if there
 		// is none. So each round waits for the end of that login, or checks every lockWait whether it is blocked.
-		a := se.watch.logins[db].start(logIn)
-		if a.state.blocked.Load() {
+		login := se.watch.logins[db].start(logIn)
+		if login.state.blocked.Load() {
 			return nil, errBlocked
 		}
 		select {
@@ -137,10 +143,10 @@ func (se session) logInUnlessBlocked(ctx context.Context, socket string, db data
 			return conn, err
 		case <-ctx.Done():
 			return nil, fmt.Errorf("log in to the server in %s: %w", se.data, ctx.Err())
-		case <-a.done: // It was another caller's, so the next round begins ours.
-			a.wait(ctx) // This returns at once, but passes on a panic of that login.
-		case <-looks.C:
-			a.state.blocked.Store(a.state.checkBlocked(processes{se.action}, db))
+		case <-login.done: // It was another caller's, so the next round begins ours.
+			login.wait(ctx) // This returns at once, but passes on a panic of that login.
+		case <-ticker.C:
+			login.state.blocked.Store(login.state.checkBlocked(processes{se.action}, db))
 		}
 	}
 }
@@ -150,12 +156,15 @@ func (l *pendingLogin) checkBlocked(procs processes, db database) bool {
 	if procs.loginWaitsForLock(db) {
 		return true
 	}
-	if procs.isBusy() {
+	if procs.isBusy() { // The load may explain the wait, so this time does not count.
 		return false
 	}
 	return l.idle.Add(int64(lockWait)) >= int64(idleLoginLimit)
 }
 
+// logIn connects as the server's user, and overrides the settings that could disturb the agent's statements. A refusal
+// shows that the server is running, but not in what state, so it is marked with platform.NoAnswer and not as a
+// failure.
 func (se session) logIn(ctx context.Context, socket string, db database) (conn *pgsql.Conn, err error) {
 	set := map[string]string{
 		"user": se.call.Param("user"), "database": db.String(), "application_name": "haobox agent",
@@ -222,18 +231,19 @@ type phase struct {
 // isPrimary needs both files, because pg_control still says "in production" at the beginning of a crash recovery.
 func (p phase) isPrimary() bool { return p.postmaster == "ready" && p.control == inProduction }
 
+// phase reads postmaster.pid and pg_control. What cannot be read before ctx ends stays zero.
 func (se session) phase(ctx context.Context) (p phase) {
 	if lock, _ := se.readLock(ctx); len(lock) > lockState {
 		p.postmaster = strings.TrimSpace(lock[lockState])
 	}
-	a := se.watch.controlFile.start(func(state *uint32) {
+	read := se.watch.controlFile.start(func(state *uint32) {
 		file := []byte(dataDir{se.action}.readData("global/pg_control"))
 		if _, err := parseControl(file[:min(len(file), controlSize)]); err == nil {
 			*state = native.Uint32(file[controlState:])
 		}
 	})
-	if a.wait(ctx) {
-		p.control = a.state
+	if read.wait(ctx) {
+		p.control = read.state
 	}
 	return p
 }

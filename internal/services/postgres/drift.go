@@ -2,6 +2,9 @@
 // setting, so that differences between the instances can be found, and the settings that are in the files but not
 // active. The queries are expensive, so their results are kept until the stamp changes: a text made of the time of the
 // last reload and of the size, time and owner of each configuration file.
+//
+// The same check repairs the "guard": a line in the administrator's postgresql.conf that makes a start of the server
+// outside the cluster fail.
 
 package postgres
 
@@ -28,9 +31,14 @@ func mayDiffer(name string) bool {
 	}, name)
 }
 
-// digestsSQL lists the settings that are not defaults, and the rules besides those for the standbys. Where our session
-// or the agent has a value of its own, that of the files counts. The last row leaves out the rules for the nodes,
-// and ignores repetitions and the order among neighbors with the same method.
+// digestsSQL returns rows of a name and a value, from three queries:
+//
+//  1. One row for each setting that differs from its default. Where our session or the agent has a value of its own,
+//     the last one in the files counts.
+//  2. One row with all rules of pg_hba.conf, except those for Login, the role of the standbys.
+//  3. One row with only the rules for clients, so without those for local connections, for replication and for the
+//     addresses of the nodes. Neighboring rules with the same method form a "run". Their order and repetitions make no
+//     difference to a client, so each run is sorted and has each rule once.
 const digestsSQL = `WITH f AS MATERIALIZED (SELECT * FROM pg_file_settings),
 	h AS MATERIALIZED (SELECT *, (type, database, user_name, address, netmask, auth_method, options)::text AS line
 		FROM pg_hba_file_rules() WITH ORDINALITY)
@@ -60,7 +68,8 @@ type driftState struct {
 	files []string
 	// stamp is their stamp from just before the queries. It is "" if something has failed or is wrong.
 	stamp string
-	due   time.Time
+	// due is when the queries are repeated even if the stamp is the same.
+	due time.Time
 	// digests and faults are the rows of digestsSQL and faultsSQL.
 	digests, faults [][]string
 }
@@ -68,11 +77,13 @@ type driftState struct {
 // inspectConfiguration reports on the guard and the settings. It looks at them again only if the server has reloaded,
 // or a file has changed.
 func (cf settings) inspectConfiguration(ctx context.Context, standby bool, found *resource.Health) {
-	loadedAt, err := cf.sql.routineRow(ctx, 1, "SELECT pg_conf_load_time()")
+	const columns = 1 // The row has that many even after an error; they are empty then.
+	row, err := cf.sql.routineRow(ctx, columns, "SELECT pg_conf_load_time()")
+	loadedAt := row[0]
 	known := cf.sql.cache.driftState
-	unchanged := err == nil && known.stamp == cf.stampOf(loadedAt[0], known.files)
+	unchanged := err == nil && known.stamp == cf.stampOf(loadedAt, known.files)
 	if !unchanged || !cf.call.Env.Clock.Now().Before(known.due) {
-		known = cf.readConfiguration(ctx, loadedAt[0], standby, found)
+		known = cf.readConfiguration(ctx, loadedAt, standby, found)
 		cf.sql.cache.driftState = known
 	}
 	cf.reportDigests(known.digests, found)
@@ -87,12 +98,13 @@ func (cf settings) readConfiguration(
 	d := driftState{files: cf.configurationFiles(), due: cf.call.Env.Clock.Now().Add(driftInterval)}
 	stamp, problems := cf.stampOf(loadedAt, d.files), len(found.Problems)
 	newGuard(cf.action).inspect(ctx, standby, found)
-	guarded := len(found.Problems) == problems
+	guarded := len(found.Problems) == problems // The guard has added no problem.
 	var digestsErr, faultsErr error
 	d.digests, digestsErr = cf.sql.query(ctx, digestsSQL)
 	shared := pgsql.Literal(cf.call.Env.FS.Path(cf.sharedFile()))
 	d.faults, faultsErr = cf.sql.query(ctx, fmt.Sprintf(faultsSQL, shared))
-	// The cause may be one that no stamp covers, such as a missing locale, and its repair must show at once.
+	// A result with a wrong setting gets no stamp, so the next check asks again. The cause may be one that no stamp
+	// covers, such as a missing locale, and its repair must show at once.
 	wrong := slices.ContainsFunc(d.faults, func(row []string) bool { return row[0] == "wrong" })
 	complete := digestsErr == nil && faultsErr == nil && cf.call.Shortage() == nil
 	faultless := guarded && !wrong
@@ -107,6 +119,8 @@ func (cf settings) configurationFiles() []string {
 	all := []string{cf.confFile(), cf.sharedFile(), cf.run + "/" + slotSyncSwitch, cf.run + "/" + slotSyncFile,
 		cf.data + "/postgresql.conf", newGuard(cf.action).recordFile()}
 	roots := []string{cf.dir.config(), cf.data + "/postgresql.auto.conf", cf.dir.hbaFile()}
+	// The files are read with the rights of the server's user, who could plant links. The call fails only if this
+	// process cannot act as that user; the list is then shorter, and driftInterval limits the delay.
 	_ = cf.asOwner(func() error {
 		for _, file := range roots {
 			all = append(all, servers.PostgresFiles(cf.call, file)...)
@@ -139,21 +153,26 @@ func (cf settings) reportDigests(rows [][]string, found *resource.Health) {
 		return
 	}
 	for _, row := range rows {
-		if !mayDiffer(row[0]) {
-			sum := crc32.ChecksumIEEE([]byte(row[1]))
-			found.Digests = append(found.Digests, resource.Digest{Name: row[0], Sum: sum})
+		name, value := row[0], row[1]
+		if !mayDiffer(name) {
+			sum := crc32.ChecksumIEEE([]byte(value))
+			found.Digests = append(found.Digests, resource.Digest{Name: name, Sum: sum})
 		}
 	}
-	taken, _, _ := strings.Cut(cf.call.ReadText(cf.appliedFile()), "\n")
-	if sum, err := strconv.ParseUint(taken, 10, 32); err == nil {
+	// The first line of appliedFile is the checksum of the settings from cluster.conf that were last applied.
+	applied, _, _ := strings.Cut(cf.call.ReadText(cf.appliedFile()), "\n")
+	if sum, err := strconv.ParseUint(applied, 10, 32); err == nil {
 		found.Digests = append(found.Digests, resource.Digest{Name: SharedDigest, Sum: uint32(sum)})
 	}
 	slices.SortFunc(found.Digests, func(a, b resource.Digest) int { return cmp.Compare(a.Name, b.Name) })
 }
 
-// faultsSQL lists what keeps the files from taking effect: a kind, a name, and a place. pg_file_settings has the
-// same error for a wrong value and for one that needs a restart. Reading it sets pending_restart for the second kind,
-// but nothing clears that flag when the line is removed again.
+// faultsSQL lists what keeps the files from taking effect: a kind ("wrong", "pending" or "overridden"), the name of
+// the setting, and a place. It is a format, whose argument is the quoted path of the file with the settings from
+// cluster.conf.
+//
+// pg_file_settings has the same error for a wrong value and for one that needs a restart. Reading it sets
+// pending_restart for the second kind, but nothing clears that flag when the line is removed again.
 const faultsSQL = `WITH f AS MATERIALIZED (
 		SELECT *, lower(coalesce(name, substring(error, '"(.*)"'))) AS key FROM pg_file_settings)
 	SELECT CASE WHEN key IN (SELECT lower(name) FROM pg_settings WHERE pending_restart)
@@ -170,17 +189,19 @@ func (cf settings) reportFaults(rows [][]string, found *resource.Health) {
 	report := func(text, remedy string) {
 		found.Problems = append(found.Problems, resource.Problem{Kind: SettingsNotInForce, Text: text, Remedy: remedy})
 	}
+	// appliedFile has a second line only if some settings could not be applied. It gives the reason.
 	if _, why, _ := strings.Cut(cf.call.ReadText(cf.appliedFile()), "\n"); why != "" {
 		report("has not applied settings from cluster.conf: "+why,
 			`correct them with "haobox postgres", or fix the node and restart its instance`)
 	}
 	byKind := map[string][]string{}
 	for _, row := range rows {
+		kind, name, place := row[0], row[1], row[2]
 		switch {
-		case row[0] == "wrong":
-			byKind[row[0]] = append(byKind[row[0]], row[2])
-		case row[1] != "hot_standby": // launchOptions may turn it off for a primary, which does not use it
-			byKind[row[0]] = append(byKind[row[0]], row[1])
+		case kind == "wrong":
+			byKind[kind] = append(byKind[kind], place)
+		case name != "hot_standby": // The agent may turn it off at the start of a primary, which does not use it.
+			byKind[kind] = append(byKind[kind], name)
 		}
 	}
 	names := func(kind string) string {

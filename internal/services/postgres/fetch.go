@@ -1,5 +1,7 @@
 // This file reads from the WAL archive. The agent runs restore_command itself and the server never does, so that the
 // archive can neither lead a standby onto a foreign timeline nor hold up its promotion.
+//
+// Each promotion begins a new timeline, whose number is one above the highest history file that the server knows.
 
 package postgres
 
@@ -25,7 +27,8 @@ const (
 	timelineLimit = time.Second
 	// fetchLimit is the time limit for one file of the archive: pgBackRest's default of archive-timeout.
 	fetchLimit = 60 * time.Second
-	// withoutRestoreCommand is the option of a server that overrides even postgresql.auto.conf.
+	// withoutRestoreCommand clears restore_command on the server's command line, which overrides even
+	// postgresql.auto.conf.
 	withoutRestoreCommand = " -c restore_command="
 	// placeholder is the text of a history file that only reserves the number of a timeline, which the archive has
 	// from another server. A promotion then skips that number. The file names no parent, so no standby follows that
@@ -36,7 +39,8 @@ const (
 // errNoArchive says that the settings do not tell how to read the archive.
 var errNoArchive = errors.New("no restore_command is set")
 
-// documentedCommand finds the place of a file in the archive_command that PostgreSQL's manual shows.
+// documentedCommand matches the archive_command that PostgreSQL's manual shows, and captures the path in the archive
+// twice. dataDir.restoreCommand derives a restore_command from that if none is set.
 var documentedCommand = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\btest ! -[ef] ("?/[^\s;&|]*%f"?) && cp "?%p"? ("?/[^\s;&|]*%f"?)\s*$`)
 })
@@ -58,15 +62,17 @@ func (wd walDir) fetchWith(ctx context.Context, command, name string, use func(s
 	remove := func() { _ = wd.asOwner(func() error { return os.Remove(file) }) } // mostly there is none
 	remove()
 	defer remove()
-	line := strings.NewReplacer("%%", "%", "%f", name, "%p", temporary, "%r", strings.Repeat("0", walNameLength))
-	o, err := wd.call.Run(ctx, wd.shell(line.Replace(command), wd.data, fetchLimit))
+	// %r stands for the oldest file that is still needed. With zeros, a command that cleans up removes nothing.
+	escapes := strings.NewReplacer(
+		"%%", "%", "%f", name, "%p", temporary, "%r", strings.Repeat("0", walNameLength))
+	o, err := wd.call.Run(ctx, wd.shell(escapes.Replace(command), wd.data, fetchLimit))
 	const lastOwnStatus = 125 // above it, the shell could not run the command, or a signal has ended it
 	switch {
 	case err != nil:
 		return false, err
 	case o.ExitCode < 0 || o.ExitCode > lastOwnStatus:
 		return false, fmt.Errorf("restore_command for %s: %s", name, o.ExitText())
-	case !o.OK():
+	case !o.OK(): // That is how a restore_command says that the archive lacks the file.
 		return false, nil
 	}
 	return true, wd.asOwner(func() error {
@@ -77,7 +83,8 @@ func (wd walDir) fetchWith(ctx context.Context, command, name string, use func(s
 	})
 }
 
-// samePrefix reports whether two files begin with the same size bytes. A negative size stands for all of them.
+// samePrefix reports whether two files begin with the same size bytes. A negative size compares the whole files. The
+// result is false if a file cannot be read.
 func samePrefix(a, b string, size int64) bool {
 	var readers [2]io.Reader
 	for i, name := range []string{a, b} {
@@ -115,9 +122,9 @@ func (wd walDir) lastTaken(ctx context.Context, known uint64) (uint64, error) {
 }
 
 // reserveTimelines keeps the coming promotion from taking a timeline that the archive has. If the archive does not
-// answer, what the primary has last seen there must do. The server must be running.
+// answer, it relies on what the primary has last seen there, which is in archivedFile. The server must be running.
 func (wd walDir) reserveTimelines(ctx context.Context) {
-	own := slices.Max(append(wd.historyFiles(), 1))
+	own := slices.Max(append(wd.historyFiles(), 1)) // The first timeline has no history file.
 	asking, cancel := platform.WithLimit(ctx, timelineLimit)
 	defer cancel()
 	last, err := wd.lastTaken(asking, max(own, parseArchived(wd.dir.readData(archivedFile)).taken))

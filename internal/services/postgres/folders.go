@@ -1,6 +1,7 @@
-// This file creates and moves the folders of an instance. The file system of the call is that of agents.Confine, so
-// root acts only in paths that the server's user cannot change. Code that bypasses that file system, or uses a name
-// that this user has chosen, must run in asOwner.
+// This file creates and moves the folders of a PostgreSQL instance. The agent runs as root, and the server's user
+// could redirect it with a symbolic link. So d.call.Env.FS is confined (agents.Confine): it acts as root only on paths
+// that nobody but root can change (agents.RootsAlone), and as the server's user on all others. Code that bypasses that
+// file system, or uses a name that this user has chosen, must run in asOwner, which has that user's rights.
 
 package postgres
 
@@ -39,12 +40,12 @@ func (d dataDir) makeFolder(dir string) error {
 	if !d.m.IsRoot || !agents.RootsAlone(d.call.Env.FS, dir) {
 		return d.asOwner(func() error { return d.call.Env.FS.MkdirAll(dir, 0o700) })
 	}
-	if err := errors.Join(d.call.Env.FS.MkdirAll(path.Dir(dir), 0o755),
-		d.call.Env.FS.MkdirAll(dir, 0o700)); err != nil {
+	parentErr := d.call.Env.FS.MkdirAll(path.Dir(dir), 0o755)
+	if err := errors.Join(parentErr, d.call.Env.FS.MkdirAll(dir, 0o700)); err != nil {
 		return err
 	}
 	info, err := d.call.Env.FS.Stat(dir)
-	if err != nil || !ownedBy(info, 0) {
+	if err != nil || !ownedBy(info, 0) { // Only a folder of root is given away.
 		return err
 	}
 	names, err := d.entries(dir)
@@ -88,10 +89,11 @@ func (d dataDir) hasData() (bool, error) {
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
-	if errors.Is(err, os.ErrPermission) && d.isBare() {
+	if errors.Is(err, os.ErrPermission) && d.isBare() { // The server's user cannot list a folder that root made.
 		return false, nil
 	}
 	filled := slices.ContainsFunc(names, func(name string) bool { return name != walFolder })
+	// What an interrupted rebuild has left is not a database.
 	return filled && !d.swapInterrupted(), err
 }
 
@@ -116,11 +118,12 @@ func (d dataDir) sibling(suffix string) string {
 	return resolved + suffix
 }
 
-// ownerWrites reports whether a folder belongs to the server's user, which only root could change.
+// ownerWrites reports whether a folder belongs to the server's user. That user cannot fake the answer, because only
+// root can change the owner of a folder.
 func (d dataDir) ownerWrites(dir string) bool {
 	uid, _, err := d.owner()
-	info, unknown := d.call.Env.FS.Lstat(dir)
-	return err == nil && unknown == nil && ownedBy(info, uid)
+	info, statErr := d.call.Env.FS.Lstat(dir)
+	return err == nil && statErr == nil && ownedBy(info, uid)
 }
 
 // move renames a folder beside the data folder, and syncs the change to the disk.
@@ -138,9 +141,9 @@ func (d dataDir) onDifferentMounts(from, to string) bool {
 	return errors.Is(d.asOwner(func() error { return d.call.Env.FS.Rename(from+missing, to+missing) }), syscall.EXDEV)
 }
 
-// claimFolder makes a folder that is fit for data, unless it is there.
+// claimFolder is makeFolder, and also removes the permissions that PostgreSQL refuses on a data folder.
 func (d dataDir) claimFolder(dir string) error {
-	const othersRights = 0o027 // PostgreSQL refuses them.
+	const othersRights = 0o027 // These are writing for the group, and everything for others.
 	err := d.makeFolder(dir)
 	if err == nil {
 		err = d.asOwner(func() error {

@@ -1,6 +1,9 @@
 // This file makes an instance follow the primary, as a standby that streams its WAL. The data must be a part of the
 // primary's history for that. If they are not, they get a rewind (pg_rewind undoes the WAL that the primary lacks) or
 // a rebuild (a new copy of the primary's data replaces them). align.go chooses between these.
+//
+// The resource agent's action "follow" does this, and rgmanager repeats it until the standby streams. meta returns the
+// parameters that rgmanager passes to it, and procs.postmaster the PID of the local server, or 0 if none is running.
 
 package postgres
 
@@ -20,12 +23,12 @@ const (
 	connectLimit = 3 * time.Second
 	// backupConnectLimit takes its place for a base backup, when the primary has just answered.
 	backupConnectLimit = 30 * time.Second
-	// followWait is the time limit for each thing that follow waits for. After it, the next follow goes on.
+	// followWait is the time limit for each wait within follow. If it expires, the next call continues the work.
 	followWait = 5 * time.Second
 	// reactionWait is how long a standby gets to react to a reload or a signal. It is short, because a promotion may
 	// be waiting.
 	reactionWait = 100 * time.Millisecond
-	// copyLimit is the time limit for a rewind or a base backup: the timeout of follow.
+	// copyLimit is the time limit for a rewind or a base backup. It equals the timeout of the action follow.
 	copyLimit = 24 * time.Hour
 	// walSample is how many bytes of WAL are compared with the primary's. Each record has a checksum.
 	walSample = 4096
@@ -115,8 +118,10 @@ func (sb standby) join(ctx context.Context, to *upstream) error {
 	if err := sb.server.replicate(ctx, conninfo); err != nil {
 		return err
 	}
-	sb.replay.endBlockers(ctx) // it connects only when it has replayed its own WAL
-	// If this server was the primary before, its slots for the other nodes would keep WAL forever.
+	// The server connects only when it has replayed its own WAL, so end the sessions that hold up the replay.
+	sb.replay.endBlockers(ctx)
+	// If this server was the primary before, its slots for the other nodes would keep WAL forever. A failure to drop
+	// them only costs disk space, so it must not keep the server from following.
 	_, _ = sb.sql.query(ctx, "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots "+
 		"WHERE starts_with(slot_name, '"+slotPrefix+"') AND NOT active AND slot_name <> '"+archiveSlot+"'")
 	sb.archive.startCheck(ctx)
@@ -133,15 +138,17 @@ func (sb standby) streamsFrom(ctx context.Context, conninfo string) bool {
 		return false
 	}
 	streams, err := sb.sql.isTrue(ctx, "EXISTS (SELECT FROM pg_stat_wal_receiver WHERE status = 'streaming')")
-	if errors.Is(err, errNotReady) {
+	if errors.Is(err, errNotReady) { // The server accepts no connections yet, so look at its processes instead.
 		return sb.procs.isReceiving()
 	}
-	return streams
+	return streams // It is false after any other error, and join then checks the data again.
 }
 
-// prepareData returns nil when the data are a part of the primary's history.
+// prepareData makes the data a part of the primary's history, by a rewind or a rebuild if necessary.
 func (sb standby) prepareData(ctx context.Context, to *upstream) error {
 	err := sb.remote.identify(ctx, to)
+	// If SQL on the primary has timed out, a commit that waits for this very standby may have locked a catalog there.
+	// A replication connection works even then. For an error that is not a retryError, retry.error is nil.
 	if retry, _ := errors.AsType[retryError](err); errors.Is(retry.error, errPrimaryWaits) {
 		if why := sb.alignWithoutSQL(ctx, to); why != nil {
 			return retryLater("%v; without SQL: %v", err, why)
@@ -164,7 +171,8 @@ func (sb standby) prepareData(ctx context.Context, to *upstream) error {
 	return err
 }
 
-// rewind saves the WAL between the fork and its end, and then undoes it.
+// rewind saves the local WAL from fork to end, and then undoes it with pg_rewind. fork is where the primary's history
+// parts from the local one, and end is where the local WAL ends.
 func (sb standby) rewind(ctx context.Context, to *upstream, end, fork lsn) error {
 	if err := sb.replayOwn(ctx, end); err != nil {
 		return err
@@ -176,7 +184,7 @@ func (sb standby) rewind(ctx context.Context, to *upstream, end, fork lsn) error
 	if err := sb.server.stopTemporarily(ctx); err != nil {
 		return err
 	}
-	work := path.Dir(sb.dir.rewindMark())
+	work := path.Dir(sb.dir.rewindMark()) // This folder is outside the data folder, so pg_rewind leaves it alone.
 	if err := sb.wal.saveWAL(ctx, work, to.history.walFile(fork, to.segment)); err != nil {
 		return fmt.Errorf("save the WAL of %s before its rewind: %w; free up space on that disk", sb.data, err)
 	}

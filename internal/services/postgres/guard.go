@@ -27,14 +27,15 @@ const (
 	// documentation, "Backing Up the Data Directory"). packaging/scriptlet has this name too.
 	guardName = "pgsql_tmp.haobox_guard"
 	// guardSetting gets an invalid value. A server checks only the last value of a setting, and for the cluster's own
-	// servers that is the one of targetsOff.
+	// servers that is an empty one.
 	guardSetting = "recovery_target"
 	// problemUnguarded is a kind of resource.Problem.
 	problemUnguarded = "not-guarded"
 )
 
 // guard makes every start with the administrator's postgresql.conf fail, with a message that says why. It is the same
-// in all roles, so there is no moment at which a crash could leave the data without it. release.go ends it.
+// for a primary and a standby, so there is no moment at which a crash could leave the data without it. Its action is
+// the present call of the resource agent, which knows the data folder (data) and the server's user (asOwner).
 type guard struct {
 	*action
 	dir dataDir
@@ -51,14 +52,16 @@ func (g guard) message() string {
 // data.
 func (g guard) lines(config string) string {
 	file := guardName
-	if g.call.ResolveMountPoint(path.Dir(config), nil) != g.call.ResolveMountPoint(g.data, nil) {
+	resolveLinks := func(dir string) string { return g.call.ResolveMountPoint(dir, nil) }
+	if resolveLinks(path.Dir(config)) != resolveLinks(g.data) {
 		file = g.call.Env.FS.Path(g.data + "/" + guardName)
 	}
 	return "\n# Added by haobox, so that only the cluster starts this server.\n" +
 		"include_if_exists " + confQuote(file) + "\n"
 }
 
-// works reports whether a server that reads config ends up with the guard's value.
+// works reports whether a server that reads config ends up with the guard's value. It is false if the files
+// cannot be read as the server's user.
 func (g guard) works(config string) (ok bool) {
 	_ = g.asOwner(func() error {
 		ok = servers.PostgresSetting(g.call, config, guardSetting) == g.message()
@@ -81,7 +84,7 @@ func (g guard) install() error {
 			return fmt.Errorf("write %s/%s: %w", g.data, guardName, cmp.Or(errors.Unwrap(err), err))
 		}
 	}
-	if g.works(config) {
+	if g.works(config) { // postgresql.conf has included the file all along.
 		return nil
 	}
 	if err := g.setLines(config, addLines); err != nil {
@@ -93,10 +96,10 @@ func (g guard) install() error {
 	return nil
 }
 
-// lift lets anybody start the server.
+// lift lets anybody start the server, by removing the guard's file.
 func (g guard) lift() error {
-	_ = g.setLines(g.dir.config(), removeLines) // They do nothing without the file.
-	return g.dir.writeData(guardName, "")
+	_ = g.setLines(g.dir.config(), removeLines) // Lines that stay do nothing without the file.
+	return g.dir.writeData(guardName, "")       // An empty text removes it.
 }
 
 // These are the values of wanted for setLines.
@@ -125,6 +128,7 @@ func (g guard) setLines(config string, wanted bool) error {
 	// Half a line, as on a full disk, would also stop the cluster's own server. So a failed write is undone.
 	truncates := !wanted || err != nil
 	var truncateErr error
+	// platform.File lacks Truncate, but the files of a real machine are *os.File and have it.
 	if file, ok := f.(interface{ Truncate(size int64) error }); ok && truncates {
 		truncateErr = file.Truncate(int64(len(rest)))
 	}
@@ -134,7 +138,10 @@ func (g guard) setLines(config string, wanted bool) error {
 
 // inspect repairs the guard of a running server. Somebody may have replaced postgresql.conf.
 func (g guard) inspect(_ context.Context, _ bool, found *resource.Health) {
-	_ = g.register() // rgmanager reports a state folder that cannot be written.
+	// register notes in this node's state folder that the data are guarded. If that folder cannot be written,
+	// rgmanager reports it already.
+	_ = g.register()
+	// A failure for lack of memory, processes or descriptors (Shortage) says nothing about the guard.
 	if err := g.install(); err != nil && g.call.Shortage() == nil {
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemUnguarded,
 			Text: "could be started outside the cluster, as a second primary: " + err.Error(),

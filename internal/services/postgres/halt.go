@@ -7,6 +7,11 @@
 //  5. standby.signal is written, so that the next start is that of a standby.
 //
 // The errors of signals are dropped. A process may have ended already, and each step checks which ones are left.
+//
+// diskStall says why the disk counts as hanging, or is "". Shortage is an error if a lack of
+// memory or descriptors may have made a list of processes incomplete, so that an empty list proves nothing. sv.watch
+// outlives an action. Its tasks, mark and control, run work that may hang with the disk in the background; the result
+// of such an attempt is its field state.
 
 package postgres
 
@@ -52,9 +57,8 @@ func (sv server) halt(ctx context.Context) error {
 	if gone || err != nil {
 		return err
 	}
-	if sv.monitor.diskStall() == "" && sv.poll(ctx, killLimit, func() bool {
-		return len(sv.procs.list().Members()) == 0
-	}) {
+	allExited := func() bool { return len(sv.procs.list().Members()) == 0 }
+	if sv.monitor.diskStall() == "" && sv.poll(ctx, killLimit, allExited) {
 		return sv.call.Shortage()
 	}
 	return platform.NoAnswer(fmt.Errorf("processes of %s did not exit after SIGKILL; check the disk of %s",
@@ -104,7 +108,8 @@ func (sv server) terminate(ctx context.Context) (gone bool, err error) {
 	return gone, nil
 }
 
-// shutDown asks a server to end, and waits as long as that makes sense.
+// shutDown takes the steps 1 to 3 for the server whose postmaster has the process ID main. It stops waiting for the
+// fast shutdown when the server or its disk hangs.
 func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 	alive, stop := sv.monitor.whileAlive(ctx, main)
 	defer stop()
@@ -116,8 +121,8 @@ func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 	sv.sql.close()
 	sv.call.Infof("Stopping the server in %s", sv.data)
 	gone := func() bool { return !agents.Alive(sv.call, main) }
-	_ = sv.m.Kill(main, agents.SIGINT) // what counts is whether it ends
-	_ = sv.m.Kill(main, int(syscall.SIGCONT))
+	_ = sv.m.Kill(main, agents.SIGINT)
+	_ = sv.m.Kill(main, int(syscall.SIGCONT)) // A stopped process would not act on SIGINT.
 	if sv.awaitShutdown(alive, failed, main, gone) {
 		return
 	}
@@ -137,7 +142,8 @@ func (sv server) awaitShutdown(ctx context.Context, failed bool, main int, gone 
 		ctx, cancel = platform.WithLimit(ctx, failedLimit)
 		defer cancel()
 	}
-	// archiver is from the end of the previous pass, so an archiver that is alone gets another archiverWait.
+	// Each pass ends by checking whether only the archiver is left. If so, the next pass gives it archiverWait to
+	// finish before it is ended.
 	archiver := 0
 	for !sv.poll(ctx, archiverWait, gone) {
 		if ctx.Err() != nil {
@@ -185,12 +191,13 @@ func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
 	if archiver == 0 || senders {
 		return 0
 	}
-	a := sv.watch.control.start(func(state *string) {
+	// The control file says "shut down" once the last checkpoint is written.
+	read := sv.watch.control.start(func(state *string) {
 		if control, err := sv.dir.control(ctx); err == nil {
 			*state = control["Database cluster state"]
 		}
 	})
-	if !a.wait(ctx) || !strings.HasPrefix(a.state, "shut down") {
+	if !read.wait(ctx) || !strings.HasPrefix(read.state, "shut down") {
 		return 0
 	}
 	return archiver
@@ -206,8 +213,9 @@ func (sv server) prepareShutdown(ctx context.Context) {
 	defer stop()
 	row, err := sv.sql.row(ctx, 1, "CHECKPOINT; SELECT pg_current_wal_flush_lsn()")
 	if err != nil {
-		return // the shutdown will have to do
+		return // The shutdown works without this preparation; it only takes longer.
 	}
+	// The standbys get stallLimit to flush the checkpoint. Those that are still behind then are disconnected.
 	late := " FROM pg_stat_replication WHERE coalesce(flush_lsn, '0/0') < '" + parseLSN(row[0]).String() + "'"
 	if ok, _ := sv.sql.await(ctx, stallLimit, "count(*) = 0"+late); !ok {
 		_, err = sv.sql.query(ctx, "SELECT pg_terminate_backend(pid)"+late)
@@ -226,13 +234,13 @@ func (sv server) killAll(ctx context.Context) (gone bool, err error) {
 	// A killed process cannot fork. So the list is complete once all its members had been killed before it was made.
 	killed := map[int]bool{}
 	complete := sv.poll(ctx, killLimit, func() bool {
-		known := true
+		allKilled := true
 		for _, pid := range sv.procs.list().Members() {
-			known = known && killed[pid]
+			allKilled = allKilled && killed[pid]
 			_ = sv.m.Kill(pid, agents.SIGKILL)
 			killed[pid] = sv.procs.isDying(pid)
 		}
-		return known
+		return allKilled
 	})
 	if !complete {
 		return false, fmt.Errorf("processes of %s cannot be killed; check those whose working directory is %s",
@@ -244,14 +252,14 @@ func (sv server) killAll(ctx context.Context) (gone bool, err error) {
 // markStandbyInTime is like markStandby, but does not wait for a disk that hangs. The file is then written when the
 // disk comes back.
 func (sv server) markStandbyInTime(ctx context.Context) {
-	a := sv.watch.mark.start(func(err *error) { *err = sv.dir.markStandby() })
+	write := sv.watch.mark.start(func(err *error) { *err = sv.dir.markStandby() })
 	if sv.monitor.diskStall() != "" {
 		return
 	}
 	ctx, cancel := platform.WithLimit(ctx, abortLimit)
 	defer cancel()
-	if a.wait(ctx) {
-		sv.call.Warn(a.state)
+	if write.wait(ctx) {
+		sv.call.Warn(write.state)
 	}
 }
 

@@ -18,13 +18,14 @@ const (
 	nodeMark = " # haobox: "
 )
 
-// ofService is source.of for the address of a service, from which any node may connect.
+// ofService takes the place of the host in a source whose address is that of a service. Any node may connect from it.
 const ofService = "(service)"
 
-// source is an address from which a node connects, and the host that it belongs to.
+// source is an address from which a node connects.
 type source struct {
 	address netip.Addr
-	of      string
+	// of is the host that has the address, or ofService. In pg_hba.conf it follows nodeMark.
+	of string
 }
 
 // splitHBA returns a pg_hba.conf without our lines, and the addresses that those admit.
@@ -51,8 +52,11 @@ type hbaRule []string
 // These are the indexes of the fields of a line. The method and its options take all fields from hbaMethod on.
 const hbaType, hbaDatabases, hbaUsers, hbaAddress, hbaMethod = 0, 1, 2, 3, 4
 
+// parseHBA returns the rules of a pg_hba.conf that are for TCP connections.
 func parseHBA(text string) (all []hbaRule) {
-	for line := range strings.Lines(strings.NewReplacer("\\\n", "", `"`, "", ", ", ",").Replace(text)) {
+	// Join continued lines, and remove quotes and the blanks in lists, so that each field is one word.
+	plain := strings.NewReplacer("\\\n", "", `"`, "", ", ", ",").Replace(text)
+	for line := range strings.Lines(plain) {
 		line, _, _ = strings.Cut(line, "#")
 		if f := strings.Fields(line); len(f) > hbaMethod && strings.HasPrefix(f[hbaType], "host") {
 			all = append(all, f)
@@ -110,7 +114,8 @@ func demands(rules []hbaRule, from netip.Addr) (tls bool, certificate string) {
 				tls = true
 			}
 			if r[hbaType] == "hostssl" && !sslRuleFound {
-				certificate = max(certificate, r.certificate()) // verify-full sorts last
+				// The stricter value sorts later: "" < "verify-ca" < "verify-full".
+				certificate = max(certificate, r.certificate())
 				// The server skips a rule for "all" when it admits physical replication, so a later rule counts too.
 				sslRuleFound = database == "postgres" || slices.Contains(strings.Split(r[hbaDatabases], ","), database)
 			}
@@ -119,8 +124,9 @@ func demands(rules []hbaRule, from netip.Addr) (tls bool, certificate string) {
 	return tls, certificate
 }
 
-// nodeBlock returns the lines that go above those of the administrator. They ask for as much TLS as those do, and for
-// TLS itself if tls is set. pg_rewind needs the database postgres.
+// nodeBlock returns our lines, which go above others, the lines of the administrator. They demand TLS if those reject
+// plain connections, or if tls is set, which it is for each server that has ssl on. Besides replication they admit the
+// database postgres, because pg_rewind needs it.
 func nodeBlock(sources []source, others string, tls bool) string {
 	rules, text := parseHBA(others), nodesBegin
 	for _, s := range sources {

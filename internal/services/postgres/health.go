@@ -15,10 +15,10 @@ type inspection func(ctx context.Context, standby bool, found *resource.Health)
 // inspections returns those that run in each check, in their order.
 func (ck checker) inspections() []inspection {
 	return []inspection{
-		ck.replication.inspectPromise,
+		ck.replication.inspectPromise, // It looks for settings with which a failover could lose commits.
 		ck.archive.inspectArchive,
 		ck.inspectPromotable,
-		ck.access.inspectAdmission,
+		ck.access.inspectAdmission, // It keeps the entries for the nodes in pg_hba.conf up to date.
 		ck.login.inspectPassword,
 		ck.conf.inspectConfiguration,
 		ck.conf.inspectSlots,

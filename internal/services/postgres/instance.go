@@ -1,4 +1,6 @@
-// This file puts the parts of the agent together, and has the names that they share.
+// This file puts the parts of the agent together, and has the names that they share. An "instance" is the copy of the
+// database on one node. It always starts as a standby. rgmanager then calls the action promote to make it the primary,
+// or follow to make it stream from one. A "rebuild" replaces its data with a copy of the primary's.
 
 package postgres
 
@@ -60,6 +62,7 @@ func slotName(node string) string {
 		return '_'
 	}, node)
 	const room = maxName - len(slotPrefix) - len("_12345678")
+	// A checksum keeps the names of two nodes apart after characters have been replaced or cut off.
 	if plain != node || len(plain) > room {
 		plain = fmt.Sprintf("%.*s_%08x", room, plain, crc32.ChecksumIEEE([]byte(node)))
 	}
@@ -97,23 +100,26 @@ func newInstance(sql session) instance {
 // start starts the server as a standby that follows nobody yet. An instance that needs a rebuild counts as started
 // without a server, so that rgmanager calls follow, which copies the data.
 func (p instance) start(ctx context.Context) error {
-	if p.procs.postmaster() != 0 {
+	if p.procs.postmaster() != 0 { // Our server is running already.
 		return nil
 	}
+	// End the leftovers of a crash, and any server that somebody else has started in the data folder.
 	if err := p.server.halt(ctx); err != nil {
 		return err
 	}
 	p.call.Warn(p.conf.endAutostart(ctx))
 	if why := p.dir.unusable(); why != nil || p.rebuildAsked() {
-		if !p.mayRebuild() {
+		if !p.mayRebuild() { // A rebuild that was asked for is always allowed, so why is not nil here.
 			return why
 		}
 		p.call.Noticef("%s is waiting for a primary to copy its data from", p.call.Instance())
 		return p.setState(stateTemporarilyStopped)
 	}
+	// No synchronous standby has been chosen yet.
 	return p.server.launch(ctx, runSettings{standbys: p.waitingFor("")})
 }
 
+// stop ends the server, and removes the files of the resource from its run-time folder.
 func (p instance) stop(ctx context.Context) error {
 	if err := p.server.halt(ctx); err != nil {
 		return err
@@ -121,7 +127,9 @@ func (p instance) stop(ctx context.Context) error {
 	if err := p.call.Env.FS.Remove(p.run + "/state"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	_ = p.call.Env.FS.Remove(newGuard(p.action).claimFile()) // only the start of a server makes one
-	_ = p.call.Env.FS.Remove(p.passFile())                   // only follow makes one
+	// These two may be missing. The start of a server writes the first, to show that the cluster is using the data
+	// folder. follow writes the second, with the password for the primary.
+	_ = p.call.Env.FS.Remove(newGuard(p.action).claimFile())
+	_ = p.call.Env.FS.Remove(p.passFile())
 	return nil
 }

@@ -6,6 +6,9 @@
 // the round. The postmaster (PostgreSQL's main process) is silent if it did not wake up for a new connection. The
 // server is idle if none of its processes was running or waiting for a disk. A stall is a disk or a WAL flush that
 // does not advance.
+//
+// Throughout this file, main is the process ID of the postmaster, or 0 if none is running. A task runs an access in
+// the background, one attempt at a time. If an attempt hangs, later rounds and checks wait for that same attempt.
 
 package postgres
 
@@ -82,8 +85,8 @@ type observations struct {
 	promise promiseState
 	// flush and replay say since when the WAL has been waiting at a position.
 	flush, replay standstill
-	// commit says the same of the oldest commit that waits for a standby, slots of a lack of connections, and locked
-	// of a lock that keeps logins out of mainDatabase.
+	// commit says since when the oldest commit has been waiting for a standby, slots since when no connection has been
+	// free, and locked since when a lock has kept logins out of mainDatabase.
 	commit, slots, locked standstill
 	// idleAt is the end of the WAL at the time when idle began to count.
 	idleAt lsn
@@ -99,6 +102,7 @@ type observations struct {
 	halted bool
 }
 
+// with calls f while it holds w.mu.
 func (w *livenessState) with(f func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -139,34 +143,40 @@ func (mo monitor) startDiskProbe() *attempt[diskProbe] {
 	return mo.watch.probe.start(func(x *diskProbe) {
 		// This fails only if the probe cannot act as the server's user, which says nothing about the disk.
 		_ = mo.asOwner(func() error {
-			done := map[string]bool{}
-			touch := func(dir string) {
-				x.at.Store(&probeTarget{dir: dir}) // Finding the device may hang already.
-				device := volume.Device(mo.call.Env.FS.Path(dir))
-				x.at.Store(&probeTarget{dir, device})
-				if done[device] {
-					return
-				}
-				if room, err := volume.Room(mo.call.Env.FS.Path(dir)); err == nil {
-					x.disks = append(x.disks, freeSpace{dir, room, dir == mo.data+"/pg_wal"})
-				}
-				err := volume.Touch(mo.call.Env.FS.Path(dir))
-				done[device] = err == nil
-				if volume.Broken(err) && x.broken == nil { // any other error is an answer of the disk
-					x.broken = fmt.Errorf("%s cannot be written: %w", dir, errors.Unwrap(err))
-				}
-			}
-			touch(mo.data)
-			tablespaces, _ := mo.call.Env.FS.ReadDir(mo.data + "/pg_tblspc") // The rest is probed anyway.
-			for _, e := range tablespaces {
-				touch(mo.data + "/pg_tblspc/" + e.Name())
-			}
-			touch(mo.data + "/pg_wal")
+			mo.probeDisks(x)
 			return nil
 		})
 	})
 }
 
+// probeDisks is the work of a disk probe. It writes once to each device, and puts the results into x.
+func (mo monitor) probeDisks(x *diskProbe) {
+	done := map[string]bool{}
+	touch := func(dir string) {
+		x.at.Store(&probeTarget{dir: dir}) // Finding the device may hang already.
+		device := volume.Device(mo.call.Env.FS.Path(dir))
+		x.at.Store(&probeTarget{dir, device})
+		if done[device] {
+			return
+		}
+		if room, err := volume.Room(mo.call.Env.FS.Path(dir)); err == nil {
+			x.disks = append(x.disks, freeSpace{dir, room, dir == mo.data+"/pg_wal"})
+		}
+		err := volume.Touch(mo.call.Env.FS.Path(dir))
+		done[device] = err == nil
+		if volume.Broken(err) && x.broken == nil { // any other error is an answer of the disk
+			x.broken = fmt.Errorf("%s cannot be written: %w", dir, errors.Unwrap(err))
+		}
+	}
+	touch(mo.data)
+	tablespaces, _ := mo.call.Env.FS.ReadDir(mo.data + "/pg_tblspc") // The rest is probed anyway.
+	for _, e := range tablespaces {
+		touch(mo.data + "/pg_tblspc/" + e.Name())
+	}
+	touch(mo.data + "/pg_wal")
+}
+
+// targetOf returns where a probe is writing. Before its first write, that is the data directory.
 func (mo monitor) targetOf(x *diskProbe) probeTarget {
 	if at := x.at.Load(); at != nil {
 		return *at
@@ -347,6 +357,8 @@ type liveness struct {
 
 // startLogin starts a login probe. It may outlive the check, and does not end while all logins are blocked.
 func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult] {
+	// The probe needs a session of its own, because it may outlive this action. mo is a copy, so the caller keeps its
+	// session.
 	mo.sql = mo.sql.fork(mo.detached())
 	return mo.watch.login.start(func(v *loginResult) {
 		ctx, cancel := platform.WithLimit(context.WithoutCancel(ctx), agents.ActionLimit)
@@ -359,7 +371,7 @@ func (mo monitor) startLogin(ctx context.Context, main int) *attempt[loginResult
 // logIn is the work of a login probe.
 func (mo monitor) logIn(ctx context.Context, main int) loginResult {
 	row, err := mo.queryPatiently(ctx, main)
-	v := parseProbe(row, onNewConnection)
+	v := parseProbe(row, onNewConnection) // After an error, row still has all its columns, but they are empty.
 	v.err, v.known = err, err == nil
 	v.usedUp = v.usedUp || isFull(err)
 	// The session connects to a spare database only when a lock keeps it out of mainDatabase.
@@ -396,13 +408,13 @@ func (mo monitor) queryPatiently(ctx context.Context, main int) ([]string, error
 }
 
 // examine probes the server and its disk until both have answered, show progress, or count as hung. If main is 0, it
-// probes only the disk. main is the process ID of the postmaster, here and in the rest of this file.
+// probes only the disk.
 //
 // The first round only waits, because a healthy server answers within it. Each later round takes a sample first. If
 // an answer is still missing at its end, the round is counted against the disk or the server. Those counts are kept
 // in mo.watch, so they add up over several checks.
 func (mo monitor) examine(ctx context.Context, main int) (v liveness) {
-	defer mo.watch.with(func() { v.loginResult = mo.watch.seen })
+	defer mo.watch.with(func() { v.loginResult = mo.watch.seen }) // Each return gets the latest result of a login.
 	for waited := time.Duration(0); ctx.Err() == nil; waited += round {
 		var before sample
 		if waited > 0 {
@@ -460,7 +472,7 @@ func (mo monitor) runRound(ctx context.Context, main int) (probe *attempt[diskPr
 	return probe, answered
 }
 
-// probeWithLogin waits for a login probe. Only one without any fault lets the next checks do without.
+// probeWithLogin waits for a login probe. If that finds no fault, the checks of the next loginInterval need no login.
 func (mo monitor) probeWithLogin(ctx context.Context, main int) (v loginResult, answered bool) {
 	mo.watch.with(func() { mo.watch.loginDue = time.Time{} })
 	visit := mo.startLogin(ctx, main)
@@ -526,6 +538,7 @@ func (mo monitor) evaluateLogin(ctx context.Context, main int, before sample, di
 	if waitExplained {
 		return silent, ""
 	}
+	// If the server's user comes from a directory service that is down, only our own logins hang, and no client's.
 	if mo.countIdleRound(ctx) && !mo.directoryIsDown(ctx) {
 		return silent, "logins hang, although it is idle"
 	}
@@ -615,4 +628,6 @@ func (s standstill) waitingAt(at lsn, clock platform.Clock, limit time.Duration)
 	return standstill{at, expired}
 }
 
+// tooLong reports whether the limit has expired. It leaves the value in the buffered channel, so the result stays
+// true.
 func (s standstill) tooLong() bool { return len(s.expired) > 0 }

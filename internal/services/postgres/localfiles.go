@@ -19,10 +19,11 @@ import (
 	"github.com/haobox/haobox/internal/services/agents/servers"
 )
 
-// fileSettings are the settings that name a file, with their defaults.
-var fileSettings = [][2]string{
+// fileSettings are the settings that name a file. preset is the default, or "" if there is none in the data folder.
+var fileSettings = []struct{ name, preset string }{
 	{"hba_file", "pg_hba.conf"}, {"ident_file", "pg_ident.conf"}, {"ssl_cert_file", "server.crt"},
-	{"ssl_key_file", "server.key"}, {"ssl_ca_file"}, {"ssl_crl_file"}, {"ssl_dh_params_file"}, {"krb_server_keyfile"},
+	{"ssl_key_file", "server.key"}, {"ssl_ca_file", ""}, {"ssl_crl_file", ""}, {"ssl_dh_params_file", ""},
+	{"krb_server_keyfile", ""},
 }
 
 // localFile is a file, a folder, or a symbolic link to Link. Name is relative to the data folder.
@@ -52,7 +53,8 @@ func (l localFiles) fit(to *upstream) bool {
 	return l.Version == to.version && cmp.Or(l.System, to.system) == to.system
 }
 
-// inside returns those of some files that are in the data folder, relative to it. The agent's own are left out.
+// inside returns those of some files that are in the data folder, relative to it. It leaves out the agent's own
+// files, whose names begin with pgsql_tmp.
 func (d dataDir) inside(files []string) (names []string) {
 	for _, file := range files {
 		if !path.IsAbs(file) {
@@ -77,15 +79,16 @@ func (d dataDir) includedFiles() (files []string) {
 	return files
 }
 
-// namedFiles returns the files that fileSettings name.
+// namedFiles returns the files that fileSettings name. A setting without a file gives "", which inside drops.
 func (d dataDir) namedFiles() (files []string) {
 	for _, s := range fileSettings {
-		files = append(files, cmp.Or(d.configured(s[0]), s[1]))
+		files = append(files, cmp.Or(d.configured(s.name), s.preset))
 	}
 	return files
 }
 
-// readLocalFiles leaves out what cannot be read, with a warning: the data may be damaged.
+// readLocalFiles reads the node's own files from the data folder. That may be damaged, so a file that cannot be read
+// is left out with a warning.
 func (d dataDir) readLocalFiles() (files []localFile) {
 	names := d.inside(slices.Concat(d.includedFiles(), d.namedFiles()))
 	// The agent starts no server whose postgresql.auto.conf has a setting that the cluster manages. Such a file is
@@ -161,7 +164,7 @@ func (d dataDir) writeLocalFiles(dir string, files []localFile) error {
 // maxSavedFiles is the largest savedFiles that is read, in bytes. Our choice.
 const maxSavedFiles = 16 * maxConf
 
-// savedFiles has the localFiles while a rewind or a rebuild is unfinished.
+// savedFiles returns the path of the file that keeps the localFiles while a rewind or a rebuild is unfinished.
 func (d dataDir) savedFiles() string { return d.sibling(".settings/files.json") }
 
 // saveLocalFiles returns the files that restoreLocalFiles must put back after a rewind or a rebuild. If an earlier one
@@ -182,8 +185,10 @@ func (d dataDir) saveLocalFiles(ctx context.Context, to *upstream) []localFile {
 		})
 		d.warnUnreadable(d.savedFiles(), err)
 	} else {
-		control, _ := d.control(ctx) // It may be damaged.
-		own = localFiles{d.version(), control["Database system identifier"], d.readLocalFiles()}
+		control, _ := d.control(ctx) // If pg_control is damaged, System stays "", which fits any primary.
+		own = localFiles{
+			Version: d.version(), System: control["Database system identifier"], Files: d.readLocalFiles(),
+		}
 		// Only an interruption needs this copy, so a full disk must not prevent the repair.
 		d.call.Warn(d.writeSavedFiles(own))
 	}
@@ -223,7 +228,7 @@ func (d dataDir) restoreLocalFiles(files []localFile) error {
 	return nil
 }
 
-// dropSavedFiles ends what saveLocalFiles has begun.
+// dropSavedFiles removes the copy that saveLocalFiles has written, and its folder.
 func (d dataDir) dropSavedFiles() {
 	for _, name := range []string{d.savedFiles(), path.Dir(d.savedFiles())} {
 		if err := d.call.Env.FS.Remove(name); !errors.Is(err, os.ErrNotExist) {

@@ -54,11 +54,13 @@ func (sb standby) alignWithoutSQL(ctx context.Context, to *upstream) error {
 	if err != nil {
 		return err
 	}
-	fork, _ := own.history.fork(to.history)
+	fork, _ := own.history.fork(to.history) // Histories with an ambiguous timeline number fail part 2 or 3.
 	heading := sb.wal.ownHistory()
-	sameDatabase := own.position().System == to.system && own.segment != 0
+	sameDatabase := own.position().System == to.system
+	hasWAL := own.segment != 0 // A backup that was restored without its WAL has no segment size.
+	// A history is never empty, and its last entry is the newest timeline.
 	contained := own.end <= min(fork, to.end) && slices.Contains(to.history, heading[len(heading)-1])
-	if !sameDatabase || !contained {
+	if !sameDatabase || !hasWAL || !contained {
 		return errNeedsSQL
 	}
 	// This fails if the slot exists, as it usually does. Without a slot the server cannot stream, and the next follow
@@ -94,7 +96,8 @@ func (pc primaryClient) identifyWithoutSQL(ctx context.Context, to *upstream) er
 // pg_receivewal fetches that segment into a scratch folder. The program has no option for where to begin, but it
 // continues a partial segment that it finds, so it gets an empty one. It drops the suffix if the segment is complete.
 func (pc primaryClient) streamsSameWAL(ctx context.Context, to *upstream, own walExtent) (same bool, err error) {
-	last, dir := own.stop-1, pc.call.Env.FS.Path(path.Dir(pc.passFile())+"/sample")
+	last := own.stop - 1 // the last byte of the last complete record
+	dir := pc.call.Env.FS.Path(path.Dir(pc.passFile()) + "/sample")
 	name := "/" + own.history.until(own.stop).walFile(last, own.segment)
 	partial := dir + name + ".partial"
 	cmd, err := pc.dir.command(pc.dir.version(), "pg_receivewal", "--no-password", "--no-loop", "--no-sync",
@@ -119,7 +122,7 @@ func (pc primaryClient) streamsSameWAL(ctx context.Context, to *upstream, own wa
 	if o, err := pc.call.Run(ctx, cmd); err != nil || !o.OK() {
 		return false, cmp.Or(err, fmt.Errorf("receive WAL from %s: %s", to.node, o.Summary()))
 	}
-	end := last%own.segment + 1
+	end := last%own.segment + 1 // the offset in the file just behind that byte
 	theirs, err := pc.readSample(partial, end)
 	if errors.Is(err, os.ErrNotExist) {
 		theirs, err = pc.readSample(dir+name, end)
@@ -140,6 +143,7 @@ func (mo monitor) endAbandonedLogins() {
 		if !strings.Contains(title, ": walsender "+Login+" ") || !strings.Contains(title, " startup waiting") {
 			continue
 		}
+		// This starts a timer for a new process, and keeps that of a known one. A login has no position in the WAL.
 		now[pid] = before[pid].waitingAt(0, mo.call.Env.Clock, abandonedAfter)
 		if now[pid].tooLong() {
 			_ = mo.m.Kill(pid, agents.SIGTERM) // The next check tries again.

@@ -44,8 +44,11 @@ func awaitedSlot(standbys string) string {
 // slotSyncSwitch is the file that useSlotSync writes.
 const slotSyncSwitch = "slot-sync-switch.conf"
 
-// useSlotSync says whether the server is to read slotSyncFile. That has a file of its own, because an inspection may
-// outlive its action, and so must never write the file that names the synchronous standby.
+// useSlotSync turns the copying of slots on or off, by writing whether the server includes slotSyncFile. The caller
+// has to reload a running server if changed is true.
+//
+// The switch is a file of its own because inspectSlots writes it. An inspection may outlive its status check, so it
+// must never write the file that names the synchronous standby.
 func (cf settings) useSlotSync(on bool) (changed bool, err error) {
 	file, text := cf.run+"/"+slotSyncSwitch, "# The server has no logical slots to synchronize.\n"
 	if on {
@@ -57,7 +60,8 @@ func (cf settings) useSlotSync(on bool) (changed bool, err error) {
 	return true, cf.call.WriteText(file, text, 0o644)
 }
 
-// noteLogical calls useSlotSync for a start, by what the files say. Each check then asks the server.
+// noteLogical sets the switch of useSlotSync before the server starts, judging by its files. Later, inspectSlots
+// corrects it by what the running server says.
 func (cf settings) noteLogical() error {
 	decodesOnDemand := cf.dir.isAtLeast(decodeOnDemandVersion) && cf.dir.hasOtherSlots()
 	decodesAlways := cf.dir.isAtLeast(slotSyncVersion) && strings.EqualFold(cf.dir.configured("wal_level"), "logical")
@@ -81,7 +85,8 @@ func (sb standby) dropStaleSlots(ctx context.Context, to *upstream) {
 		return
 	}
 	const stale = " FROM pg_replication_slots WHERE failover AND NOT synced AND NOT active"
-	if found, _ := sb.sql.isTrue(ctx, "EXISTS (SELECT"+stale+")"); !found {
+	found, _ := sb.sql.isTrue(ctx, "EXISTS (SELECT"+stale+")") // If the query fails, nothing is dropped.
+	if !found {
 		return
 	}
 	names, err := sb.remote.failoverSlots(ctx, to)
@@ -98,10 +103,14 @@ const slotSettingsSQL = `SELECT current_setting('server_version_num')::int >= 17
 			(current_setting('wal_level'), current_setting('effective_wal_level', true)),
 		current_setting('synchronous_standby_names'), current_setting('synchronized_standby_slots', true)`
 
-// slotsSQL returns the name, the kind and the plugin of each logical slot. Two kinds survive a failover: "failover
-// true" on a primary, and "copied" on a standby. slotWarnings explains those that need a person, and the rest are not
-// reported. The columns are read through JSON, because versions before 17 lack some of them. A standby can have slots
-// of its own from version 16 on.
+// slotsSQL returns the name, the kind and the plugin of each logical slot. The kinds are:
+//   - "failover true" on a primary, and "copied" on a standby. Only these survive a failover.
+//   - "copied again soon", an invalid copy that the standby replaces by itself. It is not reported.
+//   - "too old", "failover false", "stale", "invalid" and "dependent", which slotWarnings explains.
+//   - NULL for the rest, which are not reported either.
+//
+// The columns are read through JSON, because versions before 17 lack some of them. A standby can have slots of its own
+// from version 16 on.
 const slotsSQL = `SELECT slot_name, CASE
 		WHEN wal_status = 'lost' OR j->>'conflicting' = 'true' OR j->>'invalidation_reason' IS NOT NULL THEN
 			CASE WHEN j->>'synced' = 'true' AND pg_is_in_recovery() THEN 'copied again soon' ELSE 'invalid' END
@@ -113,7 +122,8 @@ const slotsSQL = `SELECT slot_name, CASE
 		WHEN current_setting('wal_level') <> 'logical' THEN 'dependent' END, plugin
 	FROM pg_get_replication_slots() s, to_jsonb(s) j WHERE slot_type = 'logical' AND NOT temporary ORDER BY 1`
 
-// slotWarnings has the text and the remedy for each kind of slot that needs a person.
+// slotWarnings has the text and the remedy for each kind of slot that needs a person. The kind "ahead" comes from
+// inspectSlots, "forbidden" and "missing" from unservedSlots, and the others from slotsSQL.
 var slotWarnings = []struct{ kind, text, remedy string }{
 	{"too old", "has logical slots that a failover or switchover loses", "PostgreSQL 17 and later can keep them"},
 	{"failover false", "has logical slots that a failover or switchover loses",
@@ -133,7 +143,8 @@ var slotWarnings = []struct{ kind, text, remedy string }{
 }
 
 // inspectSlots sets Health.Slots, and warns of the logical slots that would not work after a failover. It also turns
-// their synchronization on when the server begins to decode.
+// their synchronization on when the server begins to decode. The unused parameter, which every inspection gets, says
+// whether the server is a standby.
 func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Health) {
 	rows, err := cf.sql.routine(ctx, slotSettingsSQL, slotsSQL)
 	if err != nil {
@@ -143,8 +154,9 @@ func (cf settings) inspectSlots(ctx context.Context, _ bool, found *resource.Hea
 	decodes, commitsAwait, subscribersAwait := server[0] == "t", server[1], server[2]
 	changed, err := cf.useSlotSync(decodes)
 	needsReload := changed && err == nil
-	if main := cf.procs.postmaster(); needsReload && main != 0 {
-		err = cf.m.Kill(main, agents.SIGHUP)
+	postmaster := cf.procs.postmaster()
+	if needsReload && postmaster != 0 {
+		err = cf.m.Kill(postmaster, agents.SIGHUP)
 	}
 	cf.call.Warn(err)
 	byKind := cf.unservedSlots(ctx, slots)
@@ -175,20 +187,22 @@ const pluginsSQL = `SELECT allowed IS NOT NULL, concat_ws(',', allowed,
 	FROM current_setting('output_plugin_libraries', true) allowed`
 
 // unservedSlots returns, by kind, the copied slots whose plugins the server would not load. PostgreSQL shows such a
-// slot as ready.
+// slot as ready. slots are the rows of slotsSQL. The result is never nil, so the caller may add to it.
 func (cf settings) unservedSlots(ctx context.Context, slots [][]string) map[string][]string {
 	byKind := map[string][]string{}
 	copied := slices.DeleteFunc(slices.Clone(slots), func(row []string) bool { return row[1] != "copied" })
 	if len(copied) == 0 {
 		return byKind
 	}
-	server, err := cf.sql.row(ctx, 4, pluginsSQL)
+	const columns = 4
+	server, err := cf.sql.row(ctx, columns, pluginsSQL)
 	if err != nil {
-		return byKind
+		return byKind // The next check asks again.
 	}
 	limited, allowed, searchPath, libdir := server[0] == "t", splitList(server[1]), server[2], server[3]
 	for _, row := range copied {
-		plugin, label := row[2], row[0]+" ("+row[2]+")"
+		name, plugin := row[0], row[2]
+		label := name + " (" + plugin + ")"
 		if limited && !slices.Contains(allowed, plugin) {
 			byKind["forbidden"] = append(byKind["forbidden"], label)
 		}
@@ -202,7 +216,7 @@ func (cf settings) unservedSlots(ctx context.Context, slots [][]string) map[stri
 // libraryFiles returns the files in which a server looks for a library (PostgreSQL documentation, "Dynamic Loading").
 func libraryFiles(name, searchPath, libdir string) (files []string) {
 	if strings.Contains(name, "/") {
-		searchPath = ""
+		searchPath = "" // A name with a folder is not searched for. The loop then runs once, with an empty dir.
 	}
 	for dir := range strings.SplitSeq(searchPath, ":") {
 		file := strings.Replace(path.Join(dir, name), "$libdir", libdir, 1)

@@ -1,4 +1,5 @@
-// This file makes a new password of Login take effect.
+// This file makes a new password take effect for Login, the database role with which standbys log in to the primary.
+// PostgreSQL does not store the password itself, but a SCRAM verifier that is computed from it.
 
 package postgres
 
@@ -16,8 +17,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// passwordGrace is how long a standby and its primary may have different passwords. Our choice: a node
-// that boots gets a secret within 5 s, and the primary's next check takes it 3 s later. Tests shorten it.
+// passwordGrace is how long a standby and its primary may have different passwords, so that a refused login is tried
+// again. Our choice: a node that boots gets a secret within 5 s, and the primary's next check takes it 3 s later.
+// Tests shorten it.
 var passwordGrace = 15 * time.Second
 
 // CheckPassword refuses a password that PostgreSQL would normalize (RFC 4013), because its verifier would not match.
@@ -56,10 +58,14 @@ func newPasswordKeeper(sql session) passwordKeeper {
 //     change of the secret through the cluster refuses it.
 func (pk passwordKeeper) apply(ctx context.Context) (current bool, err error) {
 	password, err := secrets.Resolve(pk.call.Env.FS, pk.call.Param("password"))
-	if err != nil || password == pk.sql.cache.passwordState.applied {
-		return err == nil, err
+	if err != nil {
+		return false, err
 	}
-	row, err := pk.sql.row(ctx, 2,
+	if password == pk.sql.cache.passwordState.applied {
+		return true, nil
+	}
+	const columns = 2
+	row, err := pk.sql.row(ctx, columns,
 		"SELECT pg_is_in_recovery(), (SELECT rolpassword FROM pg_authid WHERE rolname = '"+Login+"')")
 	if err != nil {
 		return false, err
@@ -81,7 +87,7 @@ func (pk passwordKeeper) apply(ctx context.Context) (current bool, err error) {
 	return true, nil
 }
 
-// alterRole waits for no standby, because that may need the password to connect.
+// alterRole sets the password of the role. Its commit waits for no standby, which may need the password to connect.
 func (pk passwordKeeper) alterRole(ctx context.Context, password string) error {
 	verifier, err := scramVerifier(password, []byte(rand.Text()), scramRounds)
 	if err == nil {
@@ -94,7 +100,9 @@ func (pk passwordKeeper) alterRole(ctx context.Context, password string) error {
 	return nil
 }
 
-// inspectPassword is the inspection that follows a new password, also one that was set while this node was off.
+// inspectPassword is a part of each status check. It applies a new password, also one that was set while this node was
+// off, and reports a failure as a minor problem. It reports nothing if the connection is gone, because then the
+// password is not what is wrong. The unused parameter says whether the server is a standby.
 func (pk passwordKeeper) inspectPassword(ctx context.Context, _ bool, found *resource.Health) {
 	if _, err := pk.apply(ctx); err != nil && pk.sql.isOpen() {
 		found.Problems = append(found.Problems, resource.Problem{Kind: "password-not-applied", Minor: true,
@@ -108,7 +116,7 @@ func ApplyPassword(
 	ctx context.Context, env platform.Env, m agents.Machine, name string, params []agents.Param,
 ) (running bool, err error) {
 	p, err := openInstance(env, m, name, params)
-	if err != nil || p.procs.postmaster() == 0 {
+	if err != nil || p.procs.postmaster() == 0 { // That is the PID of the server's main process.
 		return false, err
 	}
 	defer p.sql.close()

@@ -1,4 +1,7 @@
-// This file runs pg_rewind, and judges it by what it has done to the files.
+// This file runs pg_rewind, and judges it by what it has done to the files. pg_rewind takes back what an old primary
+// has written after the "fork", the point in the WAL at which the new primary took over. The rewindMark is a file that
+// exists while the data may be half changed. An error of needsRebuild asks the caller for a whole new copy of the
+// data.
 
 package postgres
 
@@ -17,12 +20,12 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 )
 
-// rewindAttempts is how often pg_rewind may fail without changing anything, while the primary takes connections. A
-// client may have been faster at the last free one. Our choice.
+// rewindAttempts is how often pg_rewind may fail without changing anything, while the primary takes connections. Such
+// a failure may only mean that a client has taken the last free connection. Our choice.
 const rewindAttempts = 3
 
-// runRewind rewinds the data of the stopped server, and keeps the node's own settings. It leaves the rewindMark if the
-// data may be half changed.
+// runRewind rewinds the data of the stopped server, with the primary as the source. pg_rewind replaces the node's own
+// settings, so they are saved and put back. It leaves the rewindMark if the data may be half changed.
 func (sb standby) runRewind(ctx context.Context, to *upstream, fork lsn) error {
 	own, before := sb.dir.saveLocalFiles(ctx, to), sb.dir.fingerprint()
 	for attempt := 1; ; attempt++ {
@@ -37,7 +40,7 @@ func (sb standby) runRewind(ctx context.Context, to *upstream, fork lsn) error {
 				return err
 			}
 			return sb.endRewind()
-		case o.OK():
+		case o.OK(): // pg_rewind has found nothing to do, although the data go past the fork.
 			if err := sb.endRewind(); err != nil {
 				return err
 			}
@@ -51,6 +54,8 @@ func (sb standby) runRewind(ctx context.Context, to *upstream, fork lsn) error {
 		if !unchanged {
 			return failed
 		}
+		// Nothing has changed. If the primary takes no connection, that explains the failure, and the result is that
+		// error, and not a rebuild. Otherwise another attempt may work.
 		_, err = sb.remote.queryWith(ctx, to, ordinaryConnection, "SELECT 1")
 		if err != nil || attempt == rewindAttempts {
 			endErr := sb.endRewind() // The data are whole, whatever has failed.
@@ -88,6 +93,7 @@ func (sb standby) endRewind() error {
 func (d dataDir) fingerprint() string {
 	sum := sha256.New()
 	add := func(file string, _ fs.DirEntry, err error) error { return describeFile(sum, file, err) }
+	// WalkDir follows no links. So the tablespaces and the WAL, which may be links, each get a walk of their own.
 	for _, dir := range append(d.tablespaceLinks(), walFolder, ".") {
 		if d.asOwner(func() error { return filepath.WalkDir(d.call.Env.FS.Path(d.data+"/"+dir)+"/", add) }) != nil {
 			return ""
@@ -102,7 +108,7 @@ func describeFile(w io.Writer, file string, err error) error {
 		return nil
 	}
 	info, unknown := os.Lstat(file)
-	if unknown == nil && !info.IsDir() { // The check of the disks changes the time of folders.
+	if unknown == nil && !info.IsDir() { // The agent's test writes change the times of folders.
 		fmt.Fprintln(w, info.Size(), info.ModTime().UnixNano())
 	}
 	fmt.Fprintln(w, file)

@@ -4,6 +4,10 @@
 //  1. pg_control, or backup_label, gives the last checkpoint.
 //  2. The history files give the timelines that follow it.
 //  3. The records of the last segment are read until one is incomplete or has a wrong checksum.
+//
+// An lsn is a position in the WAL, in bytes, and noLimit is one beyond all WAL. Each promotion begins a timeline. A
+// history lists the timelines that lead to one, oldest first, and is never empty. Each record links to the previous
+// one; anyLink accepts any such link, and is for a position at which a record is known to begin.
 
 package postgres
 
@@ -61,7 +65,7 @@ func (d dataFolder) Open(name string) (fs.File, error) {
 func inData[T any](ctx context.Context, a *action, limit time.Duration, read func(fs.FS) (T, error)) (T, error) {
 	ctx, cancel := platform.WithLimit(ctx, limit)
 	defer cancel()
-	var result, none T
+	var result, none T // The goroutine may still write result after the limit, so none is returned then.
 	done := make(chan error, 1)
 	go func() {
 		done <- a.asOwner(func() (err error) {
@@ -124,6 +128,10 @@ func readCheckpoint(data fs.FS) (checkpoint, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return c, nil
 	}
+	// The label overrides pg_control. After a failed read, the result is returned with that error. The lines are:
+	//
+	//	START WAL LOCATION: 0/2000028 (file 000000010000000000000002)
+	//	CHECKPOINT LOCATION: 0/2000060
 	for line := range strings.Lines(string(label)) {
 		if at, found := strings.CutPrefix(line, "CHECKPOINT LOCATION:"); found {
 			c.at = parseLSN(at)
@@ -137,7 +145,7 @@ func readCheckpoint(data fs.FS) (checkpoint, error) {
 	return c, err
 }
 
-// readFormat takes the format from the first of the files in pg_wal that belongs to a database.
+// readFormat takes the format from the first of the files in pg_wal that belongs to the database of c.
 func readFormat(data fs.FS, files []fs.DirEntry, c checkpoint) (walFormat, error) {
 	for _, file := range files {
 		if len(file.Name()) != walNameLength || !isWALFile(file.Name()) {
@@ -148,7 +156,7 @@ func readFormat(data fs.FS, files []fs.DirEntry, c checkpoint) (walFormat, error
 			return walFormat{}, err
 		}
 		var header [longPageHeader]byte
-		copy(header[:], head)
+		copy(header[:], head) // A file that is short or has just been removed leaves zeros.
 		if format, ok := parseFormat(header); ok && format.system == c.system {
 			return format, nil
 		}
@@ -195,12 +203,14 @@ func readHistory(data fs.FS, files []fs.DirEntry, format walFormat, c checkpoint
 		if err != nil || id == c.timeline {
 			return h, err
 		}
+		// Skip a history that lacks the checkpoint's timeline, or leaves it before the checkpoint.
 		if i := slices.IndexFunc(h, func(t timeline) bool { return t.id == c.timeline }); i < 0 || h.end(i) <= c.at {
 			continue
 		}
 		r := walReader{walFormat: format, history: h, data: data}
 		first, ok := r.read(h[len(h)-1].begin, anyLink)
 		r.close()
+		// A promotion begins its timeline with a record of the WAL's own resource manager.
 		begun := ok && first.manager == walManager
 		if begun || r.err != nil {
 			return h, r.err
@@ -228,6 +238,7 @@ func readExtent(data fs.FS, replayed, received lsn) (walExtent, error) {
 	if r.history, err = readHistory(data, files, r.walFormat, c); err != nil {
 		return walExtent{}, err
 	}
+	// The last record cannot be before the checkpoint, or before the beginning of the newest timeline.
 	floor := max(c.at, r.history[len(r.history)-1].begin)
 	last, found := r.last(floor, r.lastSegment(max(floor, replayed)), noLimit)
 	if !found {
@@ -275,7 +286,7 @@ func retryExtent(read func() (walExtent, error)) (own walExtent, err error) {
 	for range readTries {
 		own, err = read()
 		if !errors.Is(err, errControl) && !errors.As(err, &missingWAL{}) {
-			break // a second fsync would hide the failure of the first
+			break // Other errors are final. After a failed fsync, a second one could succeed and hide the failure.
 		}
 	}
 	return own, err
@@ -357,6 +368,7 @@ func readFlushed(data fs.FS, own walExtent, flushed lsn) (_ walExtent, err error
 	}
 	r := walReader{walFormat: own.walFormat, history: own.history, data: data}
 	defer r.close()
+	// The search goes back from the last flushed byte. If it finds no record, last is the zero value.
 	last, _ := r.last(own.history[len(own.history)-1].begin, flushed-1, flushed)
 	own.stop, own.end = last.stop, last.end
 	return own, r.err
@@ -366,6 +378,7 @@ func readFlushed(data fs.FS, own walExtent, flushed lsn) (_ walExtent, err error
 func (wd walDir) readAll(ctx context.Context, own walExtent) error {
 	end, err := inData(ctx, wd.action, agents.LongLimit, func(data fs.FS) (lsn, error) {
 		c, err := readCheckpoint(data)
+		// The reader keeps its first error, so a failure to read the checkpoint is returned as r.err.
 		r := walReader{walFormat: own.walFormat, history: own.history, data: data, err: err}
 		defer r.close()
 		last, _ := r.scan(c.at, noLimit, anyLink)

@@ -38,11 +38,12 @@ type activity struct {
 
 func (a activity) stopped() bool { return a.state == "T" || a.state == "t" }
 
-// wakeArchiver ends the archiver's pause of a minute.
+// wakeArchiver ends the minute for which the archiver sleeps between two rounds. It finds the archiver by its title,
+// among the processes that work in the data directory (InData).
 func (ps processes) wakeArchiver() {
 	for _, pid := range ps.list().InData() {
 		if strings.Contains(ps.call.ReadText(agents.ProcFile(pid, "cmdline")), ": archiver") {
-			_ = ps.m.Kill(pid, int(syscall.SIGUSR1)) // or it wakes by itself
+			_ = ps.m.Kill(pid, int(syscall.SIGUSR1)) // If this fails, it wakes by itself.
 		}
 	}
 }
@@ -58,18 +59,20 @@ func (ps processes) isReceiving() bool {
 // isDying reports whether a process has SIGKILL pending, or has begun to exit (proc_pid_status(5), and PF_EXITING in
 // the flags of proc_pid_stat(5)).
 func (ps processes) isDying(pid int) bool {
-	const flags, exiting = 6, 0x4
+	const flags, exiting = 6, 0x4 // flags is an index into StatFields, which begins with the third field, the state.
 	if f := platform.StatFields(ps.call.ReadText(agents.ProcFile(pid, "stat"))); len(f) > flags {
 		if bits, _ := strconv.ParseUint(f[flags], 10, 64); bits&exiting != 0 {
 			return true
 		}
 	}
-	pending, _ := strconv.ParseUint(ps.call.ProcStatus(pid, "ShdPnd"), 16, 64)
+	pending, _ := strconv.ParseUint(ps.call.ProcStatus(pid, "ShdPnd"), 16, 64) // Signal n has the bit n-1.
 	return pending&(1<<(agents.SIGKILL-1)) != 0
 }
 
+// activityOf returns the activity of a process, or the zero value if it is gone.
 func (ps processes) activityOf(pid int) activity {
-	const cminflt, utime, stime = 8, 11, 12
+	// These are indexes into StatFields. cminflt sums up the page faults of reaped children, so each child changes it.
+	const state, cminflt, utime, stime = 0, 8, 11, 12
 	f := platform.StatFields(ps.call.ReadText(agents.ProcFile(pid, "stat")))
 	if len(f) <= stime {
 		return activity{}
@@ -77,7 +80,7 @@ func (ps processes) activityOf(pid int) activity {
 	user, _ := strconv.ParseInt(f[utime], 10, 64)
 	system, _ := strconv.ParseInt(f[stime], 10, 64)
 	steps := ps.call.ProcStatus(pid, "voluntary_ctxt_switches") + " " + f[cminflt]
-	return activity{f[0], time.Duration(user+system) * tick, steps}
+	return activity{state: f[state], used: time.Duration(user+system) * tick, steps: steps}
 }
 
 // isBusy reports whether any process of the server needs a processor or a disk right now.

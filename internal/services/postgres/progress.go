@@ -1,4 +1,5 @@
-// This file tells a recovery or a checkpoint that is slow from one that hangs.
+// This file tells a recovery or a checkpoint that is slow from one that hangs. It looks at the server's processes in
+// /proc at regular intervals, and compares each look with the one before.
 
 package postgres
 
@@ -21,8 +22,8 @@ const (
 	progressEvery = time.Second
 	// progressLimit is for how long progress extends a wait. A process that spins looks busy forever.
 	progressLimit = 24 * time.Hour
-	// pollingRate is how often a process sleeps between two looks if it only waits for another one. The checkpointer
-	// polls a hundred times a second for a WAL sender that does not end.
+	// A process that goes to sleep pollingRate times or more between two looks is taken to be polling, not working.
+	// The checkpointer polls a hundred times a second for a WAL sender that does not end.
 	pollingRate = 30
 	// pageSize is PostgreSQL's default block size, in bytes. Less output than that may be just lines of the log.
 	pageSize = 8192
@@ -32,14 +33,16 @@ const (
 // of a shutdown, during which the server may answer no question.
 type effort struct {
 	checkpointer bool
-	// state is as in activity, and sleepsIn is the kernel function in which it sleeps, or "0".
+	// state is a letter of proc_pid_stat(5): "S" is an ordinary sleep, and "D" an uninterruptible one, mostly for a
+	// disk. sleepsIn is the kernel function in which it sleeps. That is "0" or "" if it is running or unknown.
 	state, sleepsIn string
 	// segment is the WAL file that is being replayed, and files names the open ones.
 	segment, files string
 	// sleeps counts how often it has gone to sleep. written is all of its output, and read its input from disks, in
 	// bytes.
 	sleeps, written, read int64
-	work                  platform.Work
+	// work has its use of the processor.
+	work platform.Work
 	// diskWrites changes when a disk of the server completes a write.
 	diskWrites string
 }
@@ -101,7 +104,7 @@ func (ps processes) openFiles(pid int) (names string) {
 
 // progressWatch follows the recovery and the checkpoints of a server in the background.
 type progressWatch struct {
-	// looks counts those since the last progress. Unlike the clock, they leave out a pause of this process.
+	// looks counts the looks since the last progress. Unlike the clock, it leaves out a pause of this process.
 	looks atomic.Int64
 	stop  func()
 }
@@ -113,13 +116,16 @@ func (w *progressWatch) quiet() time.Duration { return time.Duration(w.looks.Loa
 // rgmanager has for the action.
 func (ps processes) watchProgress(ctx context.Context) *progressWatch {
 	ctx, cancel := context.WithCancel(ctx)
-	w, own := &progressWatch{stop: cancel}, processes{ps.detached()}
+	w := &progressWatch{stop: cancel}
+	own := processes{ps.detached()} // The goroutine may outlive the action, so it needs its own copy of the call.
 	go func() {
-		var look task[struct{}] // It can hang on a dead disk, and the count must go on.
+		// A look can hang on a dead disk, and the count must go on, so each look has its own goroutine. look.start
+		// does nothing while the last one is running, so before needs no lock.
+		var look task[struct{}]
 		var before map[int]effort
 		for total := time.Duration(0); own.call.Sleep(ctx, progressEvery) == nil; total += progressEvery {
 			w.looks.Add(1)
-			if total > progressLimit {
+			if total > progressLimit { // From now on, the server counts as quiet whatever it does.
 				continue
 			}
 			look.start(func(*struct{}) {
@@ -144,7 +150,7 @@ func (ps processes) whileAdvancing(ctx context.Context, limit time.Duration) (co
 	go func() {
 		defer cancel()
 		for progress.quiet() < limit && ctx.Err() == nil {
-			_ = clock.Sleep(ctx, round)
+			_ = clock.Sleep(ctx, round) // It fails only when ctx has ended, which ends the loop.
 		}
 	}()
 	return ctx, cancel

@@ -105,6 +105,7 @@ func (p promiseState) track(present []exemption, now string) (all []trackedExemp
 	}
 	for _, e := range present {
 		if !slices.ContainsFunc(all, func(old trackedExemption) bool { return old.exemption == e }) {
+			// It was not there at the previous inspection, so no earlier session can have its level.
 			all = append(all, trackedExemption{exemption: e, from: p.at})
 		}
 	}
@@ -175,10 +176,11 @@ func exempted(kind string, all []exemption, text string) resource.Problem {
 		Remedy: "run " + list(exemption.remedy), AtRisk: "commits of " + list(exemption.String)}
 }
 
+// timesSQL returns one row: the server's time in seconds since 1970, and when it has last loaded its settings.
 const timesSQL = "SELECT extract(epoch FROM now()), pg_conf_load_time()"
 
 // exemptionsSQL returns each synchronous_commit of the catalogs. All databases share these catalogs. The settings of a
-// role apply only when it logs in itself.
+// role apply only when it logs in itself. The columns are the fields of an exemption, in their order.
 const exemptionsSQL = `SELECT quote_ident(subname), NULL, quote_ident(datname), subsynccommit, NOT subenabled
 		FROM pg_subscription JOIN pg_database d ON d.oid = subdbid
 	UNION ALL SELECT NULL, quote_ident(rolname), quote_ident(datname), split_part(c, '=', 2), false
@@ -193,19 +195,22 @@ func (rl replication) inspectPromise(ctx context.Context, standby bool, _ *resou
 	if err != nil {
 		return
 	}
-	next := promiseState{at: rows[0][0], checksLeft: promiseChecks}
-	next.faults, err = rl.serverFaults(ctx, standby, rows[0][1])
+	now, loadedAt := rows[0][0], rows[0][1] // The first row is that of timesSQL.
+	next := promiseState{at: now, checksLeft: promiseChecks}
+	next.faults, err = rl.serverFaults(ctx, standby, loadedAt)
 	if err != nil {
 		return
 	}
 	var present []exemption
 	for _, row := range rows[1:] {
 		if !waitsForFlush(row[3]) {
-			present = append(present, exemption{row[0], row[1], row[2], row[3], row[4] == "t"})
+			present = append(present, exemption{
+				subscription: row[0], role: row[1], database: row[2], level: row[3], disabled: row[4] == "t",
+			})
 		}
 	}
 	var tracked []trackedExemption
-	watch := rl.sql.watch
+	watch := rl.sql.watch // It keeps the promiseState between checks. Its method with holds the lock.
 	watch.with(func() { tracked = watch.promise.track(present, next.at) })
 	for _, e := range tracked {
 		lasts := e.to == ""
@@ -219,7 +224,8 @@ func (rl replication) inspectPromise(ctx context.Context, standby bool, _ *resou
 	watch.with(func() { watch.promise = next })
 }
 
-// serverFaults returns promiseState.faults.
+// serverFaults returns what endangers commits apart from exemptions: the server's settings, and receivers of its WAL
+// that could be mistaken for the standby. A standby is asked only for its settings, which it has loaded at loadedAt.
 func (rl replication) serverFaults(ctx context.Context, standby bool, loadedAt string) ([]resource.Problem, error) {
 	var s survey
 	var err error
@@ -244,7 +250,8 @@ func (rl replication) serverFaults(ctx context.Context, standby bool, loadedAt s
 }
 
 // effectSQL asks whether a session has begun while an exemption existed, where the WAL ends, and how much of it the
-// synchronous standby has. A subscription takes a new level at once.
+// synchronous standby has. The first argument is false for a subscription, which takes a new level at once. The others
+// are the role, the database and the two times. The 0 before the first time keeps the SQL valid if that is "".
 const effectSQL = `SELECT %t AND EXISTS (SELECT FROM pg_stat_activity
 		WHERE backend_type = 'client backend' AND application_name <> current_setting('application_name')
 		AND %s IN ('', quote_ident(usename)) AND %s IN ('', quote_ident(datname))
@@ -257,7 +264,7 @@ const effectSQL = `SELECT %t AND EXISTS (SELECT FROM pg_stat_activity
 func (rl replication) remainingEffect(ctx context.Context, e trackedExemption) (lasts bool, end lsn) {
 	row, err := rl.sql.row(ctx, 3, fmt.Sprintf(effectSQL, e.subscription == "", pgsql.Literal(e.role),
 		pgsql.Literal(e.database), e.from, e.to))
-	hasSessions, written, flushed := row[0] == "t", row[1], row[2]
+	hasSessions, written, flushed := row[0] == "t", row[1], row[2] // row has three columns even after an error.
 	if err != nil || hasSessions {
 		return true, e.end
 	}
@@ -278,6 +285,6 @@ func (rl replication) reportPromise(standby bool, found *resource.Health) {
 		watch.promise.checksLeft = max(watch.promise.checksLeft-1, 0)
 	})
 	if standby {
-		found.Source = rl.call.ReadText(rl.sourceFile())
+		found.Source = rl.call.ReadText(rl.sourceFile()) // This is the standby's address, as its primary sees it.
 	}
 }

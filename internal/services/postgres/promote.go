@@ -7,6 +7,11 @@
 //
 // If the server cannot confirm step 1, commits are held until step 3 has passed: they wait for a standby that cannot
 // exist.
+//
+// Three terms recur. A walExtent, usually called own, says how far the WAL of this instance reaches.
+// runSettings.standbys is the value of synchronous_standby_names, and waitingFor(node) returns that value for a node.
+// waitingFor("") is the value while there is no standby, with which the action start launches a server: it is empty,
+// or blocks commits if min_copies is 2.
 
 package postgres
 
@@ -26,7 +31,7 @@ const (
 	// stallLimit is how long a standby may lack WAL without flushing any. rgmanager asks twice a second, and
 	// gives a standby up that is missing twice.
 	stallLimit = 450 * time.Millisecond
-	// syncLimit is the time limit for each step of sync, and for reach.
+	// syncLimit is the time limit for a short exchange with a server, such as each step of the action sync.
 	syncLimit = 2 * time.Second
 	// promoteStall is how long a promotion may go on without progress.
 	promoteStall = 60 * time.Second
@@ -66,10 +71,11 @@ func newPrimary(sql session) primary {
 // promote makes the server the primary, and starts it first if necessary.
 func (pr primary) promote(ctx context.Context) error {
 	set := runSettings{standbys: pr.waitingFor(pr.meta("sync_standby"))}
-	if pr.procs.postmaster() == 0 {
+	if pr.procs.postmaster() == 0 { // There is no main process, so the server is not running.
 		if err := pr.dir.unusable(); err != nil {
 			return err
 		}
+		// End whatever an earlier server has left behind.
 		if err := pr.server.halt(ctx); err != nil {
 			return err
 		}
@@ -84,7 +90,7 @@ func (pr primary) promote(ctx context.Context) error {
 	if errors.Is(err, errBlocked) && pr.sql.phase(ctx).isPrimary() { // A lock keeps us out, but the files tell.
 		return pr.setState(statePromoted)
 	}
-	// A standby can be promoted without a session.
+	// A server that does not answer is taken for a standby, which can be promoted without a session.
 	noSession := errors.Is(err, errNotReady) || platform.Unknown(err)
 	if err != nil && !noSession {
 		return err
@@ -113,7 +119,8 @@ func (pr primary) promoteStandby(ctx context.Context, set runSettings) error {
 	return nil
 }
 
-// releaseCommits undoes holdCommits. That needs no confirmation, because commits wait until it has taken effect.
+// releaseCommits undoes holdCommits. A locked catalog (errBlocked) may keep us from confirming the reload. That is
+// harmless, because commits wait until the reload has taken effect.
 func (pr primary) releaseCommits(ctx context.Context, set runSettings) error {
 	if err := pr.conf.reconfigure(ctx, set); !errors.Is(err, errBlocked) {
 		return err
@@ -213,10 +220,12 @@ func (pr primary) endPromotion(ctx context.Context) error {
 	if pr.procs.postmaster() != 0 && pr.state() != statePromoted {
 		asking, cancel := platform.WithLimit(ctx, syncLimit)
 		defer cancel()
+		// After an error, standby is false, so a server that does not answer is stopped.
 		if standby, _ := pr.sql.isTrue(asking, "pg_is_in_recovery()"); standby {
 			return nil
 		}
 	}
+	// Only an instance that was started has this file. A demotion must not make a stopped one look started.
 	started := pr.call.Exists(pr.run + "/state")
 	if err := pr.server.stopForDemotion(ctx); err != nil {
 		return err

@@ -12,15 +12,17 @@ import (
 )
 
 const (
-	// stageName is the folder that takes a base backup inside the folder that it is meant for.
+	// stageName is the subfolder in which a base backup is collected, inside the folder that it will fill.
 	stageName = "haobox.incomplete"
-	// controlFolder has the control file, without which no server starts. It leaves a folder first, and arrives last.
+	// controlFolder has the control file, without which no server starts. When data are moved, it is removed first and
+	// put back last, so that no server can start on a half-moved folder.
 	controlFolder = "global"
 	walFolder     = "pg_wal"
 )
 
-// rebuild takes a base backup, and then exchanges the old data for it. They are not touched before it is complete,
-// unless an administrator has asked to delete them.
+// rebuild takes a base backup of the primary, to, into a fresh folder, and then exchanges the old data for it. The old
+// data are not touched before the backup is complete, unless an administrator has asked to delete them. This node's
+// own files, such as its configuration, are carried over.
 func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 	if err := sb.server.stopTemporarily(ctx); err != nil {
 		return err
@@ -40,10 +42,13 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 	if err := sb.makeRoom(ctx, to, fresh, locations); err != nil {
 		return err
 	}
+	// The administrator's clone_command comes first. If there is none, or it fails, the primary is copied.
 	if !sb.clone(ctx, to, fresh, locations) {
 		err = sb.remote.baseBackup(ctx, to, fresh, locations...)
 	}
-	if err == nil { // A backup has no guard, and this node may fail before it starts the server.
+	// Without standby.signal, the copy would start as a second primary. Write it now, because this node may fail
+	// before it starts the server.
+	if err == nil {
 		err = sb.asOwner(func() error { return sb.call.Env.FS.WriteFile(fresh+"/standby.signal", nil, 0o600) })
 	}
 	if err == nil {
@@ -56,6 +61,7 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 		sb.call.Warn(sb.swap.clearStages(fresh, locations))
 		return err
 	}
+	// Keep what an unfinished pg_rewind has left. Its mark must not stay, or the new data would count as half changed.
 	if work := path.Dir(sb.dir.rewindMark()); sb.call.Exists(work) {
 		if err := sb.dir.move(work, sb.dir.keptName("diverged")); err != nil {
 			return err
@@ -72,13 +78,16 @@ func (sb standby) rebuild(ctx context.Context, to *upstream) error {
 	return sb.conf.validate(ctx)
 }
 
-// locations returns where the WAL and the primary's tablespaces belong on this node. A link of the old data wins.
+// locations returns where the WAL and the primary's tablespaces belong on this node. The WAL is listed only if it is a
+// link or a mount. A tablespace goes where the link in the old data points, or else to the same path as on the
+// primary.
 func (sb standby) locations(ctx context.Context, to *upstream) (all []location, err error) {
 	if dir := sb.dir.linkTarget(walFolder); dir != "" {
 		all = append(all, location{link: walFolder, dir: dir})
 	} else if dir := sb.data + "/" + walFolder; sb.dir.onDifferentMounts(dir, sb.data) {
 		all = append(all, location{link: walFolder, dir: dir})
 	}
+	// The result is "OID:PATH OID:PATH ...". The paths are in hex, because they may contain spaces and colons.
 	row, err := sb.remote.query(ctx, to, `SELECT string_agg(oid || ':' || encode(textsend(l), 'hex'), ' ')
 		FROM pg_tablespace, pg_tablespace_location(oid) l WHERE starts_with(l, '/')`)
 	if err != nil {

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// recoveryStall is how long such a server may stay at one segment. Our choice: its start syncs all files.
+	// recoveryStall is how long the server may make no progress. Our choice: its start syncs all files.
 	recoveryStall = 10 * time.Minute
 	// recoveryPause is the time between two checks of it. Our choice.
 	recoveryPause = 200 * time.Millisecond
@@ -31,12 +31,14 @@ const (
 	autoConf         = "postgresql.auto.conf"
 )
 
-// settingsFiles may be in the data folder. A backup has old ones.
+// settingsFiles are the configuration files that a data folder may have. Those of a backup are out of date.
 var settingsFiles = []string{autoConf, "postgresql.conf", "pg_hba.conf", "pg_ident.conf"}
 
-// recovery replays a backup in a folder beside the data of an instance, with a server that no client can reach. Its
-// action and parts are those of that folder. It only reads the live data.
+// recovery replays a backup in a folder beside the data of an instance, with a server that no client can reach. It
+// only reads the live data.
 type recovery struct {
+	// action is the agent's call, with the folder of the backup as its data. dir, wal, procs and sql give access to
+	// the files, the WAL, the processes and the server of that folder.
 	*action
 	dir   dataDir
 	wal   walDir
@@ -45,7 +47,7 @@ type recovery struct {
 	// live is the data folder of the instance, and remote reaches the primary with the instance's login.
 	live   dataDir
 	remote primaryClient
-	// main is the main process of its server.
+	// main is the PID of its server's postmaster. It is 0 if start has found none.
 	main int
 }
 
@@ -58,7 +60,8 @@ func newRecovery(owner session, dir string, live *action) *recovery {
 	}
 }
 
-// restore runs a command of the backup tool. replace has pairs of a placeholder and its value, besides %p.
+// restore runs a command of the backup tool. In it, %p stands for the folder of the recovery. replace has further
+// placeholders, each followed by its value.
 func (r *recovery) restore(ctx context.Context, command string, replace ...string) error {
 	replace = append(replace, "%%", "%", "%p", shell.Quote(r.call.Env.FS.Path(r.data)))
 	cmd := r.shell(strings.NewReplacer(replace...).Replace(command), "/", copyLimit)
@@ -76,7 +79,8 @@ func (r *recovery) restore(ctx context.Context, command string, replace ...strin
 	return cmp.Or(ctx.Err(), err)
 }
 
-// examine returns the control file of the backup, unless its recovery would write to a folder of the present data.
+// examine returns the lines of the backup's pg_controldata by their labels. It fails if the recovery would write to a
+// folder of the live data.
 func (r *recovery) examine(ctx context.Context) (control map[string]string, err error) {
 	if r.dir.version() == "" {
 		return nil, fmt.Errorf("%s has no database that the user %s can read", r.data, r.call.Param("user"))
@@ -86,7 +90,7 @@ func (r *recovery) examine(ctx context.Context) (control map[string]string, err 
 			"restore them to other directories, link those in pg_tblspc, and remove that file", r.data)
 	}
 	err = r.asOwner(func() error {
-		// The WAL would make a missing tablespace again, where the present one is.
+		// If the backup lacks a tablespace, replaying its WAL would create that again, on top of the live one.
 		for _, link := range append(r.live.tablespaceLinks(), walFolder) {
 			present, presentErr := r.call.Env.FS.Stat(r.live.data + "/" + link)
 			own, err := r.call.Env.FS.Stat(r.data + "/" + link)
@@ -149,15 +153,16 @@ func (r *recovery) replaceSettings(present func(name string) string) error {
 		}
 	}
 	for _, name := range []string{restoredSettings, "recovery.signal", "postmaster.opts"} {
-		if err := r.dir.writeData(name, ""); err != nil {
+		if err := r.dir.writeData(name, ""); err != nil { // An empty text removes the file.
 			return err
 		}
 	}
 	return nil
 }
 
-// settings returns those of the server. It loads no libraries and runs no subscription, which could act on the world,
-// and it archives nothing. Without hot_standby, the limits in the WAL do not matter.
+// settings returns the postgresql.conf of the server. control is the result of examine. The server loads no libraries
+// and runs no subscription, which could act on the world, and it archives nothing. Without hot_standby, the limits in
+// the WAL do not matter.
 func (r *recovery) settings(control map[string]string) string {
 	private := r.call.Env.FS.Path(path.Dir(r.pidFile()))
 	text := fmt.Sprintf(`data_directory = %s
@@ -175,7 +180,8 @@ wal_keep_size = '512MB'
 wal_retrieve_retry_interval = '1s'
 `, confQuote(r.call.Env.FS.Path(r.data)), confQuote(r.call.Env.FS.Path(r.pidFile())),
 		confQuote(private+"/pg_hba.conf"), confQuote(`"`+private+`"`))
-	// These must fit the data. They come from the live settings, or else from that label in the control file.
+	// These must fit the data. They come from the live settings, or else from that label in the control file. The
+	// control file has no max_replication_slots, so its empty label finds nothing.
 	for _, s := range []struct{ name, label string }{
 		{"wal_level", "wal_level"}, {"track_commit_timestamp", "track_commit_timestamp"},
 		{"max_prepared_transactions", "max_prepared_xacts"}, {"max_locks_per_transaction", "max_locks_per_xact"},
@@ -188,7 +194,8 @@ wal_retrieve_retry_interval = '1s'
 	return text
 }
 
-// start starts the server with a file such as recovery.signal. The caller must call stop, also after an error.
+// start starts the server. signal is "recovery.signal" or "standby.signal", and settings is its postgresql.conf. A
+// server that exits at once is not an error here: await reports that. The caller must call stop, also after an error.
 func (r *recovery) start(ctx context.Context, signal, settings string) error {
 	private := path.Dir(r.pidFile())
 	if err := r.dir.makeFolder(private); err != nil {
@@ -197,17 +204,19 @@ func (r *recovery) start(ctx context.Context, signal, settings string) error {
 	if err := r.prepareStart(private, signal, settings); err != nil {
 		return fmt.Errorf("prepare the recovery in %s: %w", r.data, err)
 	}
-	r.call.Warn(serverLog{r.action}.forget())
+	r.call.Warn(serverLog{r.action}.forget()) // Otherwise an earlier server's log could be taken for this one's.
+	// pg_ctl waits for one second at most, and its exit status is ignored. The recovery usually takes much longer.
 	cmd, err := r.dir.command(r.dir.version(), "pg_ctl", "start", "-D", r.call.Env.FS.Path(r.data), "-t", "1",
 		"-o", "-c config_file="+shell.Quote(r.call.Env.FS.Path(private+"/postgresql.conf")))
 	if err != nil {
 		return err
 	}
-	_, gone, _, err := agents.StartInBackground(ctx, r.call, cmd)
+	_, pgCtlEnded, _, err := agents.StartInBackground(ctx, r.call, cmd)
 	if err != nil {
 		return err
 	}
-	r.poll(context.WithoutCancel(ctx), agents.QueryLimit, gone) // so that stop finds the server
+	// Wait for pg_ctl even if ctx has ended. Otherwise stop could miss a server that is still being started.
+	r.poll(context.WithoutCancel(ctx), agents.QueryLimit, pgCtlEnded)
 	r.poll(ctx, time.Second, func() bool { r.main = r.procs.postmaster(); return r.main != 0 })
 	return nil
 }
@@ -235,15 +244,16 @@ func (r *recovery) prepareStart(private, signal, settings string) error {
 	return r.dir.writeData(signal, "\n")
 }
 
+// segmentInTitle finds the name of a WAL file in the title of the process that replays it.
 var segmentInTitle = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`[0-9A-F]{24}`) })
 
-// await waits as long as the server replays, until done says so or fails.
+// await polls done until it returns true or an error. It fails if the server ends, or stalls for recoveryStall.
 func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
 	watch := platform.StartStopwatch(r.call.Env.Clock, recoveryStall)
 	defer watch.Stop()
 	progress := r.procs.watchProgress(ctx)
 	defer progress.stop()
-	for at, told := "", watch.Now(); ; {
+	for segment, reportedAt := "", watch.Now(); ; {
 		if !agents.Alive(r.call, r.main) {
 			return fmt.Errorf("the recovery in %s has failed: %s", r.data, r.procs.exitReason("FATAL:"))
 		}
@@ -251,16 +261,16 @@ func (r *recovery) await(ctx context.Context, done func() (bool, error)) error {
 			return err
 		}
 		now := watch.Now()
-		at = cmp.Or(segmentInTitle().FindString(r.procs.startupTitle()), at)
+		segment = cmp.Or(segmentInTitle().FindString(r.procs.startupTitle()), segment)
 		if progress.quiet() > recoveryStall {
 			return fmt.Errorf("the recovery in %s has not advanced for %v; see %s", r.data,
 				phrase.Duration(recoveryStall),
 				agents.OutputFile(r.call.Type, r.call.Name))
 		}
-		if now.Sub(told) > reportInterval {
-			told = now
+		if now.Sub(reportedAt) > reportInterval {
+			reportedAt = now
 			r.call.Noticef("The recovery in %s is still running, at the WAL file %s",
-				r.data, cmp.Or(at, "of the backup"))
+				r.data, cmp.Or(segment, "of the backup"))
 		}
 		if err := r.call.Sleep(ctx, recoveryPause); err != nil {
 			return err
@@ -283,7 +293,7 @@ func (r *recovery) stop(ctx context.Context) error {
 		return nil
 	}
 	for _, pid := range r.procs.list().InData() {
-		_ = r.m.Kill(pid, agents.SIGKILL)
+		_ = r.m.Kill(pid, agents.SIGKILL) // It may have just ended, and stop fails either way.
 	}
 	r.poll(ctx, abortLimit, gone)
 	return fmt.Errorf("the server in %s did not shut down cleanly", r.data)

@@ -55,7 +55,8 @@ func (g guard) recordFile() string {
 	return fmt.Sprintf("%s/%.8x.json", guardedFolder, sha256.Sum256([]byte(g.data)))
 }
 
-// claimFile names the data folder from before the start of a server until the stop of the resource.
+// claimFile returns the file that shows that the cluster is using the data folder. It holds that folder's path, from
+// before the start of a server until the stop of the resource.
 func (g guard) claimFile() string { return g.run + "/claimed" }
 
 // claim prepares a start by the cluster. A guard that cannot be written does not keep the database down; each check
@@ -161,7 +162,8 @@ func (x Guarded) Release(env platform.Env, m agents.Machine, writable bool) (str
 // as a primary.
 func (g guard) release(x Guarded, writable bool) (done bool, err error) {
 	defer g.lock()()
-	if now, _ := readGuarded(g.call.Env.FS, g.recordFile()); now != x {
+	now, _ := readGuarded(g.call.Env.FS, g.recordFile()) // A missing record is zero, and so differs from x.
+	if now != x {
 		return false, nil
 	}
 	if _, err := g.call.Env.FS.Stat(g.data + "/PG_VERSION"); err != nil {
@@ -173,11 +175,12 @@ func (g guard) release(x Guarded, writable bool) (done bool, err error) {
 	if _, err := g.call.Env.FS.Stat(g.data + "/" + guardName); errors.Is(err, os.ErrNotExist) {
 		return false, g.call.Env.FS.Remove(g.recordFile()) // A person has removed it, and chosen the role.
 	}
+	// After a shortage of memory or descriptors, the list of the processes in the data folder may be incomplete.
 	if len(processes{g.action}.list().InData()) > 0 || g.call.Shortage() != nil {
 		return false, ErrInUse
 	}
 	if writable {
-		err = g.dir.writeData("standby.signal", "")
+		err = g.dir.writeData("standby.signal", "") // An empty text removes the file.
 	} else {
 		err = g.dir.markStandby()
 	}
@@ -187,7 +190,7 @@ func (g guard) release(x Guarded, writable bool) (done bool, err error) {
 	if err := g.dir.syncFolder(g.data); err != nil {
 		return false, err
 	}
-	if err := g.lift(); err != nil {
+	if err := g.lift(); err != nil { // This removes the guard.
 		return false, err
 	}
 	if err := g.dir.syncFolder(g.data); err != nil {

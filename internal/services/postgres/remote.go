@@ -1,5 +1,9 @@
 // This file is how a standby talks to the primary on another node. An error from retryLater says that the caller
 // should try again later, and one from needsRebuild that only a new copy of the data can help.
+//
+// A conninfo is a connection string of libpq, and an lsn is a position in the WAL, in bytes. pc.meta returns what the
+// cluster manager says about the instance: "on_node" is this node, and "nodes" and "hosts" list the names of the nodes
+// and their host names or addresses, in the same order.
 
 package postgres
 
@@ -49,11 +53,16 @@ func newPrimaryClient(a *action) primaryClient {
 	return primaryClient{action: a, dir: dataDir{a}}
 }
 
+// escapeConninfo escapes a value that goes between single quotes in a conninfo.
+func escapeConninfo(value string) string {
+	return strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace(value)
+}
+
 // conninfo returns how this node logs in to the primary.
-func (pc primaryClient) conninfo(name string) string {
-	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
-	return fmt.Sprintf("%s port=%s user=%s passfile='%s' connect_timeout=%d", pc.endpoint(name), pc.call.Param("port"),
-		Login, quote(pc.call.Env.FS.Path(pc.passFile())), int(connectLimit.Seconds()))
+func (pc primaryClient) conninfo(hostName string) string {
+	return fmt.Sprintf("%s port=%s user=%s passfile='%s' connect_timeout=%d",
+		pc.endpoint(hostName), pc.call.Param("port"), Login,
+		escapeConninfo(pc.call.Env.FS.Path(pc.passFile())), int(connectLimit.Seconds()))
 }
 
 // query runs SQL on the primary, and returns the fields of the last row. It uses one of the connections for
@@ -136,7 +145,7 @@ func (pc primaryClient) runUntilAdmitted(
 
 // failure returns the error for a run that has failed on a node. Only a refusal is final.
 func (r psqlRun) failure(node string) error {
-	why := append(r.Lines(), r.ExitText())[0]
+	why := append(r.Lines(), r.ExitText())[0] // the first line of its output, or else its exit status
 	loginTimedOut := r.slow && r.ExitCode == psqlNoConnection
 	switch {
 	case r.refused, strings.Contains(r.Text, psqlNoPrivilege):
@@ -163,7 +172,8 @@ func (pc primaryClient) takesLogins(ctx context.Context, to *upstream) bool {
 // identify asks the primary for its system identifier, version, timeline history and WAL position, and stores them in
 // to. It notes from which address the primary sees this node connect.
 func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
-	// The control file names the old timeline for a while. pg_walfile_name fails on a server that is not promoted.
+	// The timeline t is taken from the name of the current WAL file, because the control file has the old one for a
+	// while after a promotion. pg_walfile_name also makes the query fail on a server that is not promoted.
 	const fields = 7
 	row, err := pc.query(ctx, to, `SELECT (pg_control_system()).system_identifier,
 		current_setting('server_version_num')::int / 10000, pg_current_wal_flush_lsn(),
@@ -175,15 +185,15 @@ func (pc primaryClient) identify(ctx context.Context, to *upstream) error {
 	}
 	row = append(row, make([]string, fields)...) // A short answer then fails to parse.
 	system, version, flushed, ownAddress := row[0], row[1], row[2], row[6]
-	segment, err1 := strconv.ParseUint(row[3], 10, 31)
-	id, err2 := strconv.ParseUint(row[4], 16, 32)
-	file, err3 := hex.DecodeString(row[5])
-	_, err4 := strconv.Atoi(version)
-	if errors.Join(err1, err2, err3, err4) != nil || segment == 0 {
+	segment, badSegment := strconv.ParseUint(row[3], 10, 31)
+	timelineID, badTimeline := strconv.ParseUint(row[4], 16, 32)
+	file, badFile := hex.DecodeString(row[5])
+	_, badVersion := strconv.Atoi(version)
+	if errors.Join(badSegment, badTimeline, badFile, badVersion) != nil || segment == 0 {
 		return fmt.Errorf("unexpected response from %s", to.node)
 	}
 	to.system, to.version, to.end, to.segment = system, version, parseLSN(flushed), lsn(segment)
-	to.history, to.historyFile = parseHistory(id, string(file)), string(file)
+	to.history, to.historyFile = parseHistory(timelineID, string(file)), string(file)
 	pc.call.Warn(pc.call.WriteText(pc.sourceFile(), plainAddress(ownAddress), 0o644))
 	return nil
 }
@@ -213,10 +223,13 @@ func (pc primaryClient) ensureSlot(ctx context.Context, to *upstream) error {
 func (pc primaryClient) compareWAL(
 	ctx context.Context, to *upstream, own walExtent, from lsn,
 ) (same, whole bool, err error) {
-	at := min(from, own.stop) // the padding of a segment tells nothing, and a standby may lack it
+	// own.stop is the end of the last record here. The padding after it tells nothing, and a standby may lack it.
+	at := min(from, own.stop)
 	if at == 0 {
 		return false, false, nil // the histories have nothing in common
 	}
+	// The sample ends at offset in the file that has the byte at-1. At the boundary of two segments, that is the end
+	// of the earlier one.
 	offset := at % to.segment
 	if offset == 0 {
 		offset = to.segment
@@ -226,6 +239,7 @@ func (pc primaryClient) compareWAL(
 		return fmt.Sprintf("encode(pg_read_binary_file(%s, %d, %d, true), 'hex')",
 			pgsql.Literal("pg_wal/"+to.history.walFile(at, to.segment)), uint64(offset), uint64(size))
 	}
+	// The second column is whole: the primary has the byte at from, or its WAL ends exactly there.
 	row, err := pc.query(ctx, to, fmt.Sprintf("SELECT %s, %s IS NOT NULL OR pg_current_wal_flush_lsn() = '%v'",
 		read(at-1, offset-size, size), read(from, 0, 1), from))
 	if err != nil {
@@ -261,14 +275,13 @@ func (pc primaryClient) readSample(file string, end lsn) ([]byte, error) {
 // endpoint returns the part of a conninfo that says which server to reach, and how to check it. A certificate is
 // checked against the name of the node, also where cluster.conf has its address.
 func (pc primaryClient) endpoint(hostName string) string {
-	quote := strings.NewReplacer(`\`, `\\`, "'", `\'`).Replace
-	text := "host='" + quote(hostName) + "'"
+	text := "host='" + escapeConninfo(hostName) + "'"
 	i := slices.Index(strings.Fields(pc.meta("hosts")), hostName)
 	nodes := strings.Fields(pc.meta("nodes"))
 	isNode := i >= 0 && i < len(nodes)
 	if isNode && pc.call.Param("sslmode") == "verify-full" {
 		if _, err := netip.ParseAddr(hostName); err == nil {
-			text = "host='" + quote(nodes[i]) + "' hostaddr='" + quote(hostName) + "'"
+			text = "host='" + escapeConninfo(nodes[i]) + "' hostaddr='" + escapeConninfo(hostName) + "'"
 		}
 	}
 	modesWithTLS := sslModes[1:] // The first one, "prefer", is the default of libpq.
@@ -277,7 +290,7 @@ func (pc primaryClient) endpoint(hostName string) string {
 	}
 	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
 		if file := pc.call.Param(name); file != "" {
-			text += " " + name + "='" + quote(pc.call.Env.FS.Path(file)) + "'"
+			text += " " + name + "='" + escapeConninfo(pc.call.Env.FS.Path(file)) + "'"
 		}
 	}
 	return text
@@ -322,8 +335,9 @@ func (pc primaryClient) awaitSource(ctx context.Context, to *upstream) (err erro
 	if !errors.As(err, &retryError{}) || !pc.call.Bool("rebuild") {
 		return err
 	}
-	if _, gone := pc.query(ctx, to, sql); gone != nil {
-		return gone
+	// Rebuild only if a connection for replication works. Otherwise the primary is unreachable, and not just full.
+	if _, err := pc.query(ctx, to, sql); err != nil {
+		return err
 	}
 	return needsRebuild("%s has had no free connection for pg_rewind for %v", to.node, phrase.Duration(sessionWait))
 }
@@ -332,6 +346,7 @@ func (pc primaryClient) awaitSource(ctx context.Context, to *upstream) (err erro
 func (pc primaryClient) readFiles(ctx context.Context, to *upstream, names ...string) (map[string]string, error) {
 	files := map[string]string{}
 	for _, name := range names {
+		// The second column shows that the answer was not cut short.
 		row, err := pc.query(ctx, to, fmt.Sprintf("SELECT encode(pg_read_binary_file(%s, 0, %d, true), 'hex'), 'end'",
 			pgsql.Literal(name), maxConf))
 		if err != nil {
@@ -346,8 +361,9 @@ func (pc primaryClient) readFiles(ctx context.Context, to *upstream, names ...st
 	return files, nil
 }
 
-// copyHistories gives a data folder the history files of the primary that it lacks. A server looks for the next
-// number, so it sees none of them before the last is written.
+// copyHistories gives a data folder the history files of the primary that it lacks. It writes the newest first. A
+// server searches upwards from its own timeline and stops at a gap, so it sees none of them before all are written.
+// Where the primary has no file either, a placeholder fills the gap.
 func (pc primaryClient) copyHistories(ctx context.Context, to *upstream, folder walDir) error {
 	last, have := to.history[len(to.history)-1].id, folder.historyFiles()
 	for id := last; id > 1; id-- {
@@ -376,7 +392,8 @@ func (pc primaryClient) failoverSlots(ctx context.Context, to *upstream) ([]stri
 // baseBackup fills an empty folder from the primary. The WAL and the tablespaces that belong on other disks
 // (locations) go to a temporary folder on each of those, its stage, and the backup gets links to them.
 func (pc primaryClient) baseBackup(ctx context.Context, to *upstream, dir string, locations ...location) error {
-	// The last value counts. A login that is only slow must not fail the whole copy.
+	// This connect_timeout overrides the earlier one in the conninfo. A login that is only slow must not fail the
+	// whole copy.
 	conninfo := fmt.Sprintf("%s connect_timeout=%d", pc.conninfo(to.host), int(backupConnectLimit.Seconds()))
 	args := []string{"--no-password", "--checkpoint=fast", "--wal-method=stream", "--no-manifest", "--no-clean",
 		"--slot", slotName(pc.meta("on_node")), "--pgdata", pc.call.Env.FS.Path(dir), "--dbname", conninfo}
@@ -404,7 +421,9 @@ func (pc primaryClient) baseBackup(ctx context.Context, to *upstream, dir string
 	if i := slices.IndexFunc(o.Lines(), func(l string) bool { return strings.Contains(l, "error:") }); i >= 0 {
 		why = o.Lines()[i]
 	}
-	if _, gone := pc.query(ctx, to, "SELECT 1"); errors.As(gone, &retryError{}) || pc.call.Shortage() != nil {
+	// The failure is temporary if the primary no longer answers, or if this node has run short of a resource.
+	_, pingErr := pc.query(ctx, to, "SELECT 1")
+	if errors.As(pingErr, &retryError{}) || pc.call.Shortage() != nil {
 		return retryLater("copy the data of %s: %s", to.node, why)
 	}
 	return fmt.Errorf("copy the data of %s to %s: %s; this is retried when the instance starts", to.node, dir, why)

@@ -1,4 +1,7 @@
-// This file makes a standby replay all of its WAL, and proves that a promotion has left nothing out.
+// This file makes a standby replay all of its WAL, so that a promotion leaves nothing out.
+//
+// session.row takes the number of columns, and returns that many even after an error, so its result can always be
+// indexed. SIGHUP is sent to the server only to wake a replay that sleeps.
 
 package postgres
 
@@ -134,11 +137,12 @@ func (rp replay) unblock(ctx context.Context) (idle bool, err error) {
 
 // replayWatch follows a replay that somebody waits for.
 type replayWatch struct {
+	// main is the process ID of the postmaster.
 	main int
 	// end is where the WAL ends. promoting says that the server was told to promote, so that is what counts.
 	end       lsn
 	promoting bool
-	// progress changes when the replay advances.
+	// progress is the replay position at the last look.
 	progress string
 	// These are the times at which the wait began, the position last changed, the replay was last not idle, the
 	// progress was last logged, and the server last got SIGHUP.
@@ -194,7 +198,8 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 			rp.procs.exitReason("FATAL:"))
 	case errors.Is(why, errBlocked) && !w.promoting:
 		return false, why
-	case errors.Is(why, errBlocked) && rp.sql.phase(ctx).isPrimary(): // A prepared transaction keeps its locks.
+	case errors.Is(why, errBlocked) && rp.sql.phase(ctx).isPrimary():
+		// The promotion is over, although the query is blocked: a prepared transaction keeps its locks.
 		return true, nil
 	case position != w.progress:
 		rp.call.NoteProgress()
@@ -203,7 +208,7 @@ func (rp replay) watchReplay(ctx context.Context, w *replayWatch) (done bool, er
 		return false, fmt.Errorf("the promotion of the server in %s is stuck: it has made no progress for %v; "+
 			"check its disk and %s", rp.data, phrase.Duration(promoteStall), serverLog{rp.action}.place())
 	case now.Sub(w.advanced) < time.Second && now.Sub(w.woken) > wakeInterval:
-		// It may have gone to sleep for wal_retrieve_retry_interval.
+		// A replay that has only just stopped advancing may have gone to sleep for wal_retrieve_retry_interval.
 		w.woken = now
 		_ = rp.m.Kill(w.main, agents.SIGHUP)
 	}

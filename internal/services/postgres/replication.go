@@ -4,6 +4,9 @@
 //  1. A test commit is seen to wait for a standby (proveWaiting).
 //  2. synchronous_standby_names names the node, and only the node's WAL sender can release commits.
 //  3. The node has flushed all WAL that the primary had after step 2 (catchUp).
+//
+// A "survey" is one look at the primary's settings and WAL senders. Its "obstacles" for a node are the reasons why
+// commits cannot be made to wait for that node alone. rl.meta returns a value that rgmanager has passed to the action.
 
 package postgres
 
@@ -21,7 +24,7 @@ import (
 	"github.com/haobox/haobox/platform/pgsql"
 )
 
-// progress says since when a standby has stood at a position while it lacked WAL.
+// progress is the flushed position of a standby that lags, and the time since which that position has not changed.
 type progress struct {
 	flushed lsn
 	since   time.Time
@@ -78,7 +81,9 @@ func (rl replication) reportFollowers(ctx context.Context) error {
 		rl.reportFlushed(ctx, min(w.flushed, s.end))
 	}
 	rl.call.Report.Bypassed = chosen != "" && s.bypasses(chosen)
-	if s.standbys == "" || s.altered { // Commits may have stopped waiting, so the next sync must prove that again.
+	// If synchronous_standby_names is empty, or somebody has set it with ALTER SYSTEM, commits may have stopped
+	// waiting. So the next sync must prove again that they wait.
+	if s.standbys == "" || s.altered {
 		rl.waits = false
 	}
 	now, behind := rl.call.Env.Clock.Now(), map[string]progress{}
@@ -109,9 +114,10 @@ func (rl replication) sync(ctx context.Context) error {
 	node := rl.meta("sync_standby")
 	set := runSettings{standbys: rl.waitingFor(node)}
 	standby, err := rl.sql.isTrue(ctx, "pg_is_in_recovery()")
-	keptOutOfPrimary := errors.Is(err, errNotReady) && rl.state() == statePromoted
-	if node == "" && keptOutOfPrimary {
-		return rl.release(ctx, set) // What keeps us out may be a lock of a commit that waits.
+	primaryRefusesLogin := errors.Is(err, errNotReady) && rl.state() == statePromoted
+	if node == "" && primaryRefusesLogin {
+		// A commit that waits for the standby may hold a lock that blocks our login, so release it anyway.
+		return rl.release(ctx, set)
 	}
 	if err != nil || standby {
 		return errors.Join(err, fmt.Errorf("the server in %s is not a primary, or is not responding", rl.data))
@@ -148,8 +154,9 @@ func (rl replication) catchUp(ctx context.Context, node string) error {
 	if err != nil {
 		return err
 	}
-	if why := s.obstacles(node); why != nil {
-		return fmt.Errorf("the server in %s %s; %s", rl.data, why[0].Text, why[0].Remedy)
+	if obstacles := s.obstacles(node); obstacles != nil {
+		first := obstacles[0] // One reason is enough for the error.
+		return fmt.Errorf("the server in %s %s; %s", rl.data, first.Text, first.Remedy)
 	}
 	ok, err := rl.sql.await(ctx, syncLimit, fmt.Sprintf("EXISTS (SELECT FROM %s WHERE %s AND w.flush_lsn >= %s)",
 		sendersSQL, ours, pgsql.Literal(s.end.String())))
@@ -195,7 +202,8 @@ func (rl replication) proveWaiting(ctx context.Context) error {
 	return nil
 }
 
-// release ends the wait for a standby, unless min_copies forbids that.
+// release ends the wait for a standby, and checks with a test commit that it has ended. If min_copies forbids commits
+// without a standby, set.standbys is not empty: it names a standby that never connects, so commits keep waiting.
 func (rl replication) release(ctx context.Context, set runSettings) error {
 	rl.waits = rl.waits && set.standbys != ""
 	if err := rl.conf.reconfigure(ctx, set); err != nil || set.standbys != "" {
@@ -211,10 +219,11 @@ func (rl replication) release(ctx context.Context, set runSettings) error {
 
 // confirmed is what a primary remembers of its last position.
 type confirmed struct {
-	// own is from the first look at the files. The history of a primary does not change.
+	// own describes the primary's WAL. Its format and timeline history are read only once, because they do not change.
 	own walExtent
-	// position is the last end of a record up to flushed, or nil.
-	flushed  lsn
+	// flushed is the argument of the last reportFlushed, or 0 if the next call must read again.
+	flushed lsn
+	// position is the end of the last record up to flushed, or nil if that is unknown.
 	position *resource.Position
 }
 
@@ -223,7 +232,7 @@ type confirmed struct {
 // then it waits for flushed to change.
 func (rl replication) reportFlushed(ctx context.Context, flushed lsn) {
 	c := &rl.confirmed
-	if flushed != c.flushed { // so a disk that hangs is asked only once
+	if flushed != c.flushed { // Otherwise the last result stands, so a disk that hangs is asked only once.
 		known := c.own
 		own, err := inData(ctx, rl.action, optionalLimit, func(data fs.FS) (walExtent, error) {
 			return readFlushed(data, known, flushed)

@@ -6,6 +6,9 @@
 //  3. After the promotion, AwaitArchive waits until the new timeline is archived, and Finish cleans up.
 //
 // RestoreState is saved after each phase, so that an interrupted restore can continue.
+//
+// An LSN is a position in the WAL. Each promotion, and the end of a recovery, begins a new timeline with a higher
+// number. A folder counts as holding a whole database while it has the control file, global/pg_control.
 
 package postgres
 
@@ -35,7 +38,7 @@ import (
 const (
 	// resumeLimit is how long the same request reuses a recovered backup. Our choice.
 	resumeLimit = 24 * time.Hour
-	// gapSearch is how many segments behind the end of a recovery are looked for in the archive. Our choice.
+	// gapSearch is how many segments after the end of a recovery are looked for in the archive. Our choice.
 	gapSearch = 16
 	// targetLayout is how PostgreSQL and the backup tools read a time.
 	targetLayout = "2006-01-02 15:04:05.999999-07:00"
@@ -111,7 +114,7 @@ type RestoreState struct {
 	LastCommit time.Time `json:"last_commit"`
 	// Present is the timeline that the present data had.
 	Present uint64 `json:"present"`
-	// Links has where each tablespace belongs.
+	// Links maps the link of each tablespace, such as pg_tblspc/16384, to the folder that the present data use for it.
 	Links map[string]string `json:"links"`
 	// Kept is the folder to which the present data go.
 	Kept string `json:"kept,omitempty"`
@@ -146,7 +149,8 @@ func NewRestore(
 	env platform.Env, m agents.Machine, name string, params []agents.Param, record RestoreRecord,
 ) (*Restore, error) {
 	var both [2]instance
-	// Under a name of its own, the server of the recovery is not a process of the resource.
+	// The first instance becomes live and the second tools. Under a name of its own, the server of the recovery is not
+	// a process of the resource.
 	for i, suffix := range []string{"", "-restore"} {
 		c, err := Agent(m).NewCallFor(env, "status", 0, name+suffix, params)
 		if err != nil {
@@ -164,18 +168,20 @@ func NewRestore(
 	return r, nil
 }
 
-// useFolder chooses the folder of the backup. "" is our own.
+// useFolder chooses the folder in which the backup is recovered. With "", that is one in the working folder.
 func (r *Restore) useFolder(folder string) {
 	r.backup = newRecovery(r.tools.sql, cmp.Or(folder, r.folder()+"/data"), r.live.action)
 }
 
-// accept checks a request, and makes it the present one.
+// accept checks a request and stores it. The folder of the backup must not overlap the present data. One that the
+// administrator names must also be outside the working folder, which a restore cleans up.
 func (r *Restore) accept(q RestoreRequest) error {
 	r.request = q
 	r.useFolder(q.Folder)
 	if q.Folder == "" {
 		r.request.Command = cmp.Or(q.Command, r.live.call.Param("clone_command"))
 	}
+	// Both paths are compared with their symbolic links resolved.
 	present, restored := r.live.dir.sibling("")+"/", r.live.call.ResolveMountPoint(r.backup.data, nil)+"/"
 	switch {
 	case q.Folder == "" && r.request.Command == "":
@@ -188,6 +194,7 @@ func (r *Restore) accept(q RestoreRequest) error {
 	return nil
 }
 
+// folder returns the working folder of the restore, which is beside the data folder.
 func (r *Restore) folder() string { return r.live.dir.sibling(".restore") }
 
 // Folder returns where the backup is recovered.
@@ -212,10 +219,11 @@ func (r *Restore) CheckRecovered() error {
 	return nil
 }
 
-// reusable reports whether an earlier recovery has the result of the request. The end of the WAL may have moved on.
-func (r *Restore) reusable(request string) bool {
+// reusable reports whether an earlier recovery is still the result of the request with that digest. A recovery of our
+// own backup to the end of the WAL never is, because that end may have moved on.
+func (r *Restore) reusable(digest string) bool {
 	s := r.state
-	if s.Request != request || r.CheckRecovered() != nil {
+	if s.Request != digest || r.CheckRecovered() != nil {
 		return false
 	}
 	recent := r.live.call.Env.Clock.Now().Sub(s.Time) < resumeLimit
@@ -235,7 +243,7 @@ func (r *Restore) Installed() bool {
 		slices.Contains(r.live.wal.ownHistory(), timeline{s.Timeline, parseLSN(s.Fork)})
 }
 
-// Promoted reports whether the recovered data have been the primary.
+// Promoted reports whether the recovered data have been the primary, which shows in a further timeline.
 func (r *Restore) Promoted() bool { return r.Installed() && r.presentTimeline() != r.state.Timeline }
 
 // Abandon ends and removes what an unfinished Recover has left, even in a process that was killed. It may have filled
@@ -248,13 +256,14 @@ func (r *Restore) Abandon(ctx context.Context) error {
 	if b.procs.postmaster() != 0 {
 		b.call.Warn(b.stop(ctx))
 	}
-	if !b.poll(ctx, killLimit, func() bool {
+	allEnded := b.poll(ctx, killLimit, func() bool {
 		left := b.call.ResourceProcesses()
 		for _, pid := range left {
 			_ = b.m.Kill(pid, agents.SIGKILL) // What counts is whether it ends.
 		}
 		return len(left) == 0
-	}) {
+	})
+	if !allEnded {
 		return fmt.Errorf("the restore programs did not exit; check the disk of %s", b.data)
 	}
 	return r.Finish()
@@ -268,14 +277,16 @@ func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 		return err
 	}
 	q, b := r.request, r.backup
-	request := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, q.Target.Value, 0, q.Timeline, q.Folder, 0, q.Command)))
-	if r.reusable(request) {
+	// The zeros separate the texts.
+	digest := fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, q.Target.Value, 0, q.Timeline, q.Folder, 0, q.Command)))
+	if r.reusable(digest) {
 		return nil
 	}
+	// Abandon stops a server that an earlier attempt has left, but somebody else's must not be touched.
 	if b.procs.postmaster() == 0 && len(b.procs.list().InData()) > 0 {
 		return fmt.Errorf("a server is running in %s; stop it", b.data)
 	}
-	*r.state = RestoreState{Request: request, Folder: q.Folder, Present: r.presentTimeline()}
+	*r.state = RestoreState{Request: digest, Folder: q.Folder, Present: r.presentTimeline()}
 	if err := r.persist(); err != nil {
 		return err
 	}
@@ -290,6 +301,7 @@ func (r *Restore) Recover(ctx context.Context, q RestoreRequest) error {
 		if err := b.asOwner(func() error { return b.call.Env.FS.MkdirAll(b.data, 0o700) }); err != nil {
 			return err
 		}
+		// In the command, %t stands for the target.
 		if err := b.restore(ctx, q.Command, "%t", shell.Quote(q.Target.Value)); err != nil {
 			return err
 		}
@@ -311,9 +323,9 @@ func (r *Restore) recover(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	present, _ := r.live.dir.control(ctx) // there may be no data
+	present, _ := r.live.dir.control(ctx) // If the present data are gone, the backup counts as unrelated.
 	related := present["Database system identifier"] == control["Database system identifier"]
-	reader, err := b.putSettingsAside()
+	reader, err := b.putSettingsAside() // reader is the restore_command, which fetches a file from the archive.
 	if err != nil {
 		return err
 	}
@@ -342,10 +354,11 @@ func (r *Restore) recover(ctx context.Context) error {
 	return r.finishBackup(related)
 }
 
-// checkAge refuses a backup from after the target. A server may end its recovery at the first commit behind such a
+// checkAge refuses a backup from after the target. A server may end its recovery at the first commit after such a
 // backup, and call that the target.
 func (r *Restore) checkAge(ctx context.Context, control map[string]string) error {
 	b, target := r.backup, r.request.Target
+	// A folder in this state is the result of an earlier recovery, and no longer a backup.
 	if b.call.Exists(b.data+"/standby.signal") && control["Database cluster state"] == "shut down" {
 		return fmt.Errorf("the recovery in %s has already finished; restore the backup again", b.data)
 	}
@@ -391,6 +404,7 @@ func (r *Restore) backupTime(ctx context.Context) (time.Time, error) {
 // targetSettings returns the settings that lead to the target. related says that the present data are of the same
 // database. Then they name the timeline, and have the WAL that is not archived yet.
 func (r *Restore) targetSettings(reader string, related bool) (string, error) {
+	// The restore_command first asks the archive. The newline keeps a comment in reader from hiding the parenthesis.
 	id, command := r.request.Timeline, "("+cmp.Or(reader, "false")+"\n)"
 	if related {
 		id = cmp.Or(id, r.state.Present)
@@ -415,7 +429,7 @@ func (r *Restore) targetSettings(reader string, related bool) (string, error) {
 
 // presentEnd returns where the WAL of the running server ends, or 0.
 func (r *Restore) presentEnd(ctx context.Context) lsn {
-	own, _ := r.live.replay.extent(ctx) // a restore is also for data that are damaged
+	own, _ := r.live.replay.extent(ctx) // An error must not stop the restore, which is also for damaged data.
 	return own.end
 }
 
@@ -424,6 +438,7 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 	b := r.backup
 	var row []string
 	err := b.await(ctx, func() (done bool, err error) {
+		// The server takes no connections during the recovery, so the first answer shows that it has ended.
 		row, err = b.sql.row(ctx, 1, "SELECT (extract(epoch FROM pg_last_xact_replay_timestamp()) * 1e6)::bigint")
 		if platform.Unknown(err) {
 			return false, err
@@ -438,7 +453,7 @@ func (r *Restore) awaitTarget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if micros, err := strconv.ParseInt(row[0], 10, 64); err == nil {
+	if micros, err := strconv.ParseInt(row[0], 10, 64); err == nil { // It is NULL if no commit was replayed.
 		r.state.LastCommit = time.UnixMicro(micros)
 	}
 	// The backup may be older than the login, or than its password.
@@ -465,6 +480,7 @@ func (r *Restore) checkEnd(ctx context.Context, reader string, present, segment 
 	reason := strings.TrimSpace(b.dir.readData("pg_wal/" + historyName(last.id)))
 	ranToEnd := strings.HasSuffix(reason, "no recovery target specified")
 	wantsEnd := r.request.Target.Kind == ""
+	// With only one timeline, the recovery has not begun a new one.
 	if len(own) == 1 || ranToEnd != wantsEnd {
 		return fmt.Errorf("the recovery in %s did not stop at %v; restore the backup again", b.data, r.request.Target)
 	}
@@ -557,7 +573,7 @@ func (r *Restore) Loss(ctx context.Context) string {
 	if err != nil {
 		return "Cannot tell what the current data contains: " + err.Error() + "."
 	}
-	control, _ := r.backup.dir.control(ctx) // then it counts as another database
+	control, _ := r.backup.dir.control(ctx) // After an error, it may count as another database.
 	if own.position().System != control["Database system identifier"] {
 		return "The current data belongs to a different database, and all of it will be replaced."
 	}
@@ -569,7 +585,8 @@ func (r *Restore) Loss(ctx context.Context) string {
 // CheckInstall returns why Install would refuse.
 func (r *Restore) CheckInstall() error {
 	p := r.live
-	switch whole := p.dir.readData("global/pg_control") != ""; {
+	whole := p.dir.readData("global/pg_control") != ""
+	switch {
 	case len(p.procs.list().InData()) > 0:
 		return fmt.Errorf("a server is still running in %s; stop it", p.data)
 	case r.backup.dir.readData("global/pg_control") == "":
@@ -578,6 +595,7 @@ func (r *Restore) CheckInstall() error {
 		return nil
 	case r.state.Phase != phaseRecovered:
 		return fmt.Errorf("%s has since been filled with other data; restore the backup again", p.data)
+	// The present data have been promoted since the recovery, and have reached the number of its timeline.
 	case r.presentTimeline() >= r.state.Timeline && r.presentTimeline() != r.state.Present:
 		return fmt.Errorf("a promotion has since used timeline %d; restore the backup again", r.state.Timeline)
 	}
@@ -595,6 +613,7 @@ func (r *Restore) Install(ctx context.Context) error {
 	if err := r.CheckInstall(); err != nil {
 		return err
 	}
+	// These parts of the data lie outside the data folder, or on another disk, and are exchanged where they are.
 	var locations []location
 	if dir := p.dir.linkTarget(walFolder); dir != "" {
 		locations = append(locations, location{link: walFolder, dir: dir})
@@ -658,12 +677,13 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 	if off, err := p.sql.isTrue(ctx, "current_setting('archive_mode') = 'off'"); off || err != nil {
 		return err
 	}
+	// The empty message makes sure that there is something to switch: PostgreSQL archives only finished segments.
 	row, err := p.sql.row(ctx, 1, "SELECT pg_switch_wal() FROM pg_logical_emit_message(false, 'haobox', ''::text)")
 	if err != nil {
 		return err
 	}
-	if !p.poll(ctx, limit, func() bool {
-		state, _ := p.sql.row(ctx, archiveColumns, archiveSQL) // the next look may succeed
+	caughtUp := p.poll(ctx, limit, func() bool {
+		state, _ := p.sql.row(ctx, archiveColumns, archiveSQL) // An empty row fails to parse, and the poll goes on.
 		s, err := parseArchiveState(state)
 		// Until the record names the new primary, that server has not queued the WAL from before its promotion.
 		if err != nil || s.saved.primary != s.now.primary {
@@ -671,7 +691,8 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 		}
 		historyArchived, walArchived := s.now.history == s.now.primary, s.now.next >= parseLSN(row[0])
 		return historyArchived && walArchived
-	}) {
+	})
+	if !caughtUp {
 		return cmp.Or(ctx.Err(),
 			fmt.Errorf(`the new primary has not archived its WAL within %v; see "haobox status"`,
 				phrase.Duration(limit)))
@@ -684,6 +705,6 @@ func (r *Restore) AwaitArchive(ctx context.Context, limit time.Duration) error {
 func (r *Restore) Finish() error {
 	p := r.live
 	err := p.asOwner(func() error { return os.RemoveAll(p.call.Env.FS.Path(r.folder() + "/data")) })
-	_ = p.call.Env.FS.Remove(r.folder()) // it may not be there
+	_ = p.call.Env.FS.Remove(r.folder()) // It may not be there.
 	return err
 }

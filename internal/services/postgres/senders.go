@@ -49,7 +49,7 @@ type survey struct {
 	// end is how far the primary has flushed its WAL.
 	end     lsn
 	senders []sender
-	// nodes has the addresses from which each node may connect. They are nil as long as they are not known.
+	// nodes has the addresses from which each node may connect. A node's list is nil as long as they are not known.
 	nodes map[string][]string
 }
 
@@ -94,7 +94,8 @@ func (s survey) namesakes(node string) []resource.Problem {
 			continue
 		}
 		return []resource.Problem{{Kind: resource.ProblemBypassed,
-			// It may be the standby on a second network, whose next check reports that address.
+			// It is only a warning if the receiver has the node's slot and confirms nothing yet. It may then be the
+			// real standby on a second network, whose next check reports that address.
 			Minor: w.slot == w.name && !w.confirms,
 			Text: fmt.Sprintf("sends WAL to a receiver at %s that calls itself %s, but is not known to be the "+
 				"standby on %s; it could confirm commits that %[3]s lacks",
@@ -144,37 +145,46 @@ const (
 		FROM s n, s c WHERE n.name = 'synchronous_standby_names' AND c.name = 'synchronous_commit'`
 )
 
-// survey asks a primary. That takes one query, unless it has a new sender or has reloaded its settings.
+// survey asks a primary. That takes one query, unless it has a new sender or has reloaded its settings. The caches
+// rl.receivers and rl.loaded are behind an embedded pointer, so they outlast the call despite the value receiver.
 func (rl replication) survey(ctx context.Context) (survey, error) {
 	rows, err := rl.sql.routine(ctx, surveySQL)
 	if err != nil {
 		return survey{}, err
 	}
-	s := survey{end: parseLSN(rows[0][1]), nodes: rl.nodeAddresses()} // An outer join always has a row.
-	s.commitSettings, err = rl.settingsAt(ctx, rows[0][0])
+	// The outer join gives at least one row, whose pid is empty if there is no sender. The first two columns are the
+	// same in all rows.
+	loadedAt, end := rows[0][0], rows[0][1]
+	s := survey{end: parseLSN(end), nodes: rl.nodeAddresses()}
+	s.commitSettings, err = rl.settingsAt(ctx, loadedAt)
 	if err != nil {
 		return survey{}, err
 	}
 	known := map[string]receiver{}
 	for _, row := range rows {
-		client, exists, err := rl.receiverOf(ctx, row[2])
+		pid := row[2]
+		client, exists, err := rl.receiverOf(ctx, pid)
 		if err != nil {
 			return survey{}, err
 		}
 		if !exists {
 			continue
 		}
-		s.senders = append(s.senders, sender{client, row[3] == "t", row[4] == "t", parseLSN(row[5]), parseLSN(row[6])})
+		s.senders = append(s.senders, sender{
+			receiver: client, confirms: row[3] == "t", streaming: row[4] == "t",
+			flushed: parseLSN(row[5]), replayed: parseLSN(row[6]),
+		})
 		// A client with one of our names but no slot is not cached, so that a slot which it takes later is noticed.
 		if client.slot != "" || !strings.HasPrefix(client.name, slotPrefix) {
-			known[row[2]] = client
+			known[pid] = client
 		}
 	}
 	rl.receivers = known
 	return s, nil
 }
 
-// receiverOf returns the client of a sender. A sender that ends gives up its slot first, so the slot is remembered.
+// receiverOf returns the client of a sender, from the cache if it can. A sender that ends gives up its slot first, so
+// without the cache a standby would look like a namesake for that moment.
 func (rl replication) receiverOf(ctx context.Context, pid string) (client receiver, exists bool, err error) {
 	client, exists = rl.receivers[pid]
 	if exists || pid == "" {
@@ -184,7 +194,8 @@ func (rl replication) receiverOf(ctx context.Context, pid string) (client receiv
 	if err != nil || len(rows) == 0 {
 		return receiver{}, false, err
 	}
-	return receiver{rows[0][0], rows[0][1], plainAddress(rows[0][2])}, true, nil
+	row := rows[0]
+	return receiver{name: row[0], slot: row[1], address: plainAddress(row[2])}, true, nil
 }
 
 // settingsAt returns the settings of a server whose pg_conf_load_time is loadedAt.
@@ -194,12 +205,16 @@ func (rl replication) settingsAt(ctx context.Context, loadedAt string) (commitSe
 		if err != nil {
 			return commitSettings{}, err
 		}
-		rl.loaded = commitSettings{row[0], row[1], row[2] == "t", row[3], isOn(row[4])}
+		rl.loaded = commitSettings{
+			loadedAt: row[0], standbys: row[1], altered: row[2] == "t", level: row[3], fsync: isOn(row[4]),
+		}
 	}
 	return rl.loaded, nil
 }
 
 // nodeAddresses returns survey.nodes: what pg_hba.conf admits for each node, and what that node has reported itself.
+// rgmanager passes three lists as metadata: "nodes" has the names of the nodes, "hosts" their host names or addresses
+// in the same order, and "sources" has NODE=ADDRESS for each standby that has reported its address.
 func (rl replication) nodeAddresses() map[string][]string {
 	admitted, hosts := rl.sql.watch.admitted.Load(), strings.Fields(rl.meta("hosts"))
 	if admitted == nil {
@@ -210,11 +225,11 @@ func (rl replication) nodeAddresses() map[string][]string {
 		all[node] = []string{}
 		for _, s := range *admitted {
 			own := i < len(hosts) && s.of == hosts[i]
-			if own || s.of == ofService {
+			if own || s.of == ofService { // Any node may connect from the address of a service.
 				all[node] = append(all[node], s.address.String())
 			}
 			if own && s.address.IsLoopback() {
-				all[node] = append(all[node], "127.0.0.1") // See findSources.
+				all[node] = append(all[node], "127.0.0.1") // Linux connects to all of 127.0.0.0/8 from there.
 			}
 		}
 	}
@@ -234,5 +249,6 @@ func plainAddress(text string) string {
 	return a.Unmap().WithZone("").String()
 }
 
-// sourceFile has resource.Health.Source.
+// sourceFile returns the path of the file in which a standby keeps its own address as the primary sees it. Its checks
+// report that address, which comes back in the list "sources" of nodeAddresses.
 func (a *action) sourceFile() string { return a.run + "/source" }

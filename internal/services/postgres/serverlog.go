@@ -1,4 +1,7 @@
 // This file finds and reads the log of the server.
+//
+// serverLog, dataDir (the data folder) and processes (those of the server) are views of the same *action, which is one
+// call of the agent. So each of them can be converted to the others.
 
 package postgres
 
@@ -41,9 +44,11 @@ type logExcerpt struct {
 	messages []string
 }
 
+// output returns the file that gets the standard output and standard error of pg_ctl and the server.
 func (sl serverLog) output() string { return agents.OutputFile(sl.call.Type, sl.call.Name) }
 
-// collected returns the file of the logging collector, if the last server has had one.
+// collected returns the file of the logging collector, if the last server has had one. Each line of currentLogs is
+// "FORMAT NAME".
 func (sl serverLog) collected() (logFile, bool) {
 	first, _, _ := strings.Cut(dataDir(sl).readData(currentLogs), "\n")
 	format, name, found := strings.Cut(first, " ")
@@ -53,10 +58,12 @@ func (sl serverLog) collected() (logFile, bool) {
 	return logFile{name, format}, found
 }
 
-// forget must precede each start. A server that refuses its settings ends before it has a collector.
+// forget empties currentLogs, and must precede each start. A server that refuses its settings ends before it has a
+// collector, and the log of the previous server would then be taken for its own.
 func (sl serverLog) forget() error { return dataDir(sl).writeData(currentLogs, "") }
 
-// place returns where the server logs, in words that do not change when it begins a new file.
+// place returns where the server logs, in words that do not change when it begins a new file. For the logging
+// collector, that is the folder.
 func (sl serverLog) place() string {
 	place := sl.excerpt().place
 	if place == sl.output() || !path.IsAbs(place) {
@@ -65,13 +72,15 @@ func (sl serverLog) place() string {
 	return path.Dir(place)
 }
 
-// excerpt returns within logLimit.
+// excerpt calls read with a time limit. If the disk hangs, the result has no messages, and the reading goroutine is
+// left behind. That goroutine therefore works on its own copy of the action.
 func (sl serverLog) excerpt() logExcerpt {
 	ctx, cancel := platform.WithLimit(context.Background(), logLimit)
 	defer cancel()
 	own := serverLog{sl.detached()}
-	if a := new(task[logExcerpt]).start(func(e *logExcerpt) { *e = own.read() }); a.wait(ctx) {
-		return a.state
+	reading := new(task[logExcerpt]).start(func(e *logExcerpt) { *e = own.read() })
+	if reading.wait(ctx) {
+		return reading.state
 	}
 	return logExcerpt{place: "the server's log"}
 }
@@ -82,7 +91,8 @@ func (sl serverLog) read() logExcerpt {
 	text = text[max(0, strings.LastIndex(text, "waiting for server to start")):]
 	e := logExcerpt{sl.output(), parseLog("stderr", text)}
 	if file, found := sl.collected(); found {
-		// The server's user has chosen that name.
+		// The server's user has chosen that name, so the file is read with that user's rights. If the agent cannot
+		// assume them, text stays the standard error.
 		_ = sl.asOwner(func() error { text = sl.tail(file.name); return nil })
 		e = logExcerpt{file.name, parseLog(file.format, text)}
 	} else if dataDir(sl).configured("log_destination") == "syslog" {
@@ -102,8 +112,8 @@ func (sl serverLog) tail(name string) string {
 		return ""
 	}
 	defer f.Close()
-	at, can := f.(io.ReaderAt)
-	if !can {
+	at, ok := f.(io.ReaderAt)
+	if !ok {
 		return ""
 	}
 	// A part is better than nothing.
@@ -122,6 +132,7 @@ func parseLog(format, text string) (messages []string) {
 	switch format {
 	case "csvlog":
 		const severity, message, detail = 11, 13, 14 // PostgreSQL documentation, "Using CSV-Format Log Output"
+		// A record may span lines, and begins with a date. The text before the first date is the end of a cut record.
 		for _, record := range regexp.MustCompile(`(?m)^\d{4}-\d\d-\d\d `).Split(text, -1)[1:] {
 			if f, _ := csv.NewReader(strings.NewReader(record)).Read(); len(f) > detail {
 				add(f[severity], f[message], f[detail])
@@ -149,19 +160,24 @@ func parseLog(format, text string) (messages []string) {
 	return messages
 }
 
-// cause returns the message that best tells why the server has ended, or "". more are further marks of such a message.
-func (e logExcerpt) cause(more ...string) string {
-	// The last mark finds the end of a child in most languages.
-	for _, mark := range slices.Concat([]string{"PANIC:", "PANIK:", "unrecognized configuration"}, more,
-		[]string{"terminated by signal", "(PID "}) {
+// cause returns the message that best tells why the server has ended, or "". It looks for marks, which are parts of
+// such messages, and takes the newest message with the most telling mark. extraMarks rank below a panic and an unknown
+// setting, and above the end of a child process.
+func (e logExcerpt) cause(extraMarks ...string) string {
+	graveMarks := []string{"PANIC:", "PANIK:", "unrecognized configuration"}
+	childEndMarks := []string{"terminated by signal", "(PID "} // The second one works in most languages.
+	for _, mark := range slices.Concat(graveMarks, extraMarks, childEndMarks) {
 		for i, line := range slices.Backward(e.messages) {
 			at := strings.Index(line, mark)
 			onlyConsequence := strings.Contains(line, "the database system") || strings.Contains(line, "terminating")
 			if at < 0 || onlyConsequence {
 				continue
 			}
+			// A line is "PREFIX SEVERITY:  MESSAGE". The result begins with the message, or with the severity if that
+			// is the mark.
 			_, message, _ := strings.Cut(line[:at], ":  ")
 			why := message + line[at:]
+			// The details of a message are in the next line.
 			_, detail, found := strings.Cut(e.messages[min(i+1, len(e.messages)-1)], "DETAIL:")
 			if found && mark == "FATAL:" {
 				why += ";" + detail
@@ -173,20 +189,24 @@ func (e logExcerpt) cause(more ...string) string {
 }
 
 // exitReason returns why the server has exited, according to its log, and reports its last messages for "haobox why".
-// more is as for cause.
-func (ps processes) exitReason(more ...string) string {
+// extraMarks is as for cause.
+func (ps processes) exitReason(extraMarks ...string) string {
 	ps.awaitCollector()
 	e := serverLog(ps).excerpt()
 	ps.call.Report.Output = e.messages
-	return strings.TrimPrefix(e.cause(more...)+"; see "+e.place, "; ")
+	return strings.TrimPrefix(e.cause(extraMarks...)+"; see "+e.place, "; ")
 }
 
 // awaitCollector waits a moment if only the logging collector is left of a server, and perhaps a postmaster that has
 // removed its pid file. The collector ends last, when it has written all messages.
 func (ps processes) awaitCollector() {
+	const collectorAndPostmaster = 2
 	left := ps.list().InData()
+	if len(left) > collectorAndPostmaster {
+		return
+	}
 	for _, pid := range left {
-		if len(left) <= 2 && strings.Contains(ps.call.ReadText(agents.ProcFile(pid, "cmdline")), ": logger") {
+		if strings.Contains(ps.call.ReadText(agents.ProcFile(pid, "cmdline")), ": logger") {
 			ps.poll(context.Background(), logLimit, func() bool { return !agents.Alive(ps.call, pid) })
 		}
 	}

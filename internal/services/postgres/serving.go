@@ -70,11 +70,12 @@ func (c clientView) reportAsStandby(found *resource.Health) {
 	}
 }
 
-// reportAsPrimary says why clients are not served. What only a failover would cure is also a stall.
+// reportAsPrimary says why clients are not served. A problem that only a failover would cure also goes into
+// found.Stalled, which lets rgmanager fail the primary over.
 func (c clientView) reportAsPrimary(found *resource.Health) {
-	add := func(stalls bool, p resource.Problem) {
+	add := func(needsFailover bool, p resource.Problem) {
 		found.Problems = append(found.Problems, p)
-		if stalls {
+		if needsFailover {
 			found.Stalled = cmp.Or(found.Stalled, p.Text)
 		}
 	}
@@ -88,7 +89,8 @@ func (c clientView) reportAsPrimary(found *resource.Health) {
 				Remedy: "free up space or enlarge the disk, but never remove files in pg_wal"})
 		}
 	}
-	if name := strings.Trim(c.waitsFor, `"`); name == noStandby {
+	name := strings.Trim(c.waitsFor, `"`)
+	if name == noStandby { // No standby can have that name. It is set on purpose, to block all commits.
 		add(false, resource.Problem{Kind: problemCommitsWait, Text: "commits are waiting, because there is no standby",
 			Remedy: "bring a standby back, or set min_copies to 1"})
 	} else if name != "" {
@@ -106,7 +108,8 @@ func (c clientView) addressFault() string {
 	return "the server is not listening on " + strings.Join(c.unserved, ", ")
 }
 
-// reportClientView adds what a client would meet to the result of a check.
+// reportClientView adds what a client would meet to the result of a check. v has the result of the last test login.
+// v.answered says that this login has ended during this check, and v.known that it has shown the server's role.
 func (ck checker) reportClientView(v liveness, standby bool, found *resource.Health) {
 	c := clientView{addresses: strings.Fields(ck.meta("addresses")), disks: v.disks}
 	if v.answered && v.known { // Otherwise it may not have opened its sockets yet.
@@ -116,12 +119,15 @@ func (ck checker) reportClientView(v liveness, standby bool, found *resource.Hea
 		c.reportAsStandby(found)
 		return
 	}
+	// The track methods report whether something has been waiting at the same position for too long. For commits, the
+	// id of the oldest waiting transaction serves as that position. It does not parse if no commit is waiting.
 	oldest, _ := strconv.ParseUint(v.waitingCommit, 10, 64)
 	commitWaits := v.answered && v.waitingCommit != ""
 	if ck.monitor.trackWaitingFor(commitWaitLimit, &ck.watch.commit, lsn(oldest), commitWaits) {
 		c.waitsFor = v.standbys
 	}
-	c.usedUp = ck.monitor.trackWaiting(&ck.watch.slots, 0, v.usedUp)
+	const noPosition = 0
+	c.usedUp = ck.monitor.trackWaiting(&ck.watch.slots, noPosition, v.usedUp)
 	c.reportAsPrimary(found)
 }
 
@@ -133,14 +139,15 @@ func (ck checker) unserved(addresses []string) (missing []string) {
 	if slices.Equal(served, addresses) {
 		return nil // A postmaster keeps its sockets, and the kernel's table of them is slow to read.
 	}
-	main := ck.procs.postmaster()
+	pid := ck.procs.postmaster()
 	port, _ := strconv.ParseUint(ck.call.Param("port"), 10, 16) // validate has checked it.
 	for _, text := range addresses {
 		address, _ := netip.ParseAddr(text) // rgmanager has parsed it.
-		if at := netip.AddrPortFrom(address, uint16(port)); !servers.HasListener(ck.call, main, at) {
+		if at := netip.AddrPortFrom(address, uint16(port)); !servers.HasListener(ck.call, pid, at) {
 			missing = append(missing, at.String())
 		}
 	}
+	// A missing socket proves nothing if this node was short of memory or descriptors, or if the server has ended.
 	if ck.call.Shortage() != nil || ck.procs.postmaster() == 0 {
 		return nil
 	}

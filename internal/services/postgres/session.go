@@ -1,4 +1,6 @@
-// This file has the SQL session with the local server.
+// This file has the SQL session with the local server. An action is one call of the resource agent, such as start or
+// status. The agent works in mainDatabase (postgres), and turns to spareDatabase (template1) while the catalogs of the
+// former are locked.
 
 package postgres
 
@@ -36,13 +38,15 @@ type sessionState struct {
 type session struct {
 	*action
 	cache *sessionState
-	// watch learns from the session where the server listens. It also bounds the reads of postmaster.pid.
+	// watch is the state that outlasts a session: where the server listens, the timer of watchShutdown, and the read
+	// of postmaster.pid that may be under way.
 	watch *livenessState
-	// avoidsLocks is set for the actions of rgmanager. Their statements must work in any database.
+	// avoidsLocks lets the session turn to spareDatabase. It is set for the actions of rgmanager, whose statements
+	// must therefore work in any database.
 	avoidsLocks bool
 }
 
-// newSession returns a session that has no past, for a command of an administrator.
+// newSession returns a session that shares no state with earlier actions, for a command of an administrator.
 func newSession(a *action) session {
 	return session{action: a, cache: &sessionState{}, watch: &livenessState{}}
 }
@@ -95,19 +99,19 @@ func (se session) exchange(ctx context.Context, send request) (rows [][]string, 
 	return rows, err
 }
 
+// exchangeMain sends a request to mainDatabase. A connection that was already open may have broken since its last use,
+// so the request is then repeated once on a new one.
 func (se session) exchangeMain(ctx context.Context, send request) (rows [][]string, err error) {
-	for old := se.cache.conn != nil; ; old = false {
-		if se.cache.conn == nil {
-			if se.cache.conn, err = se.dialDatabase(ctx, mainDatabase); err != nil {
-				return nil, err
-			}
-		}
+	if se.isOpen() {
 		rows, err = se.exchangeOpen(send)
-		oldHasBroken := old && !se.isOpen()
-		if !oldHasBroken || ctx.Err() != nil {
+		if se.isOpen() || ctx.Err() != nil {
 			return rows, err
 		}
 	}
+	if se.cache.conn, err = se.dialDatabase(ctx, mainDatabase); err != nil {
+		return nil, err
+	}
+	return se.exchangeOpen(send)
 }
 
 // exchangeOpen sends a request in a session that is open, and closes it if it has broken.
@@ -175,9 +179,11 @@ func (se session) closeSpare() {
 const shutdownInterval = 10 * time.Second
 
 // watchShutdown calls release while the server is shutting down, because a smart shutdown waits for our session. A
-// status check sees that by itself and postpones the next look, but a frozen service gets no checks.
+// status check sees that by itself and postpones the next look, but a frozen service gets no checks. It does not
+// block: the looks run on a timer, until the server has ended.
 func (se session) watchShutdown(release func()) {
-	w, own := se.watch, se.fork(se.detached())
+	w := se.watch                 // w.with runs a function under the mutex that guards shutdownTimer.
+	own := se.fork(se.detached()) // The timer outlives this action.
 	look := func() {
 		ctx, cancel := platform.WithLimit(context.Background(), slowLimit)
 		defer cancel()
@@ -208,9 +214,11 @@ type lockFile struct {
 	err   error
 }
 
-// readLock returns the lines of postmaster.pid, or none if there is no such file. It ends with ctx.
+// readLock returns the lines of postmaster.pid. A file that is missing or unreadable counts as empty, unless the error
+// leaves that open (platform.Unknown). The read may hang on a frozen disk, so it runs in a goroutine, which concurrent
+// callers share, and readLock returns when ctx ends.
 func (se session) readLock(ctx context.Context) ([]string, error) {
-	a := se.watch.lock.start(func(l *lockFile) {
+	read := se.watch.lock.start(func(l *lockFile) {
 		l.err = se.asOwner(func() error {
 			text, err := agents.ReadLimited(se.call, se.data+"/postmaster.pid", maxConf)
 			l.lines = strings.Split(string(text), "\n")
@@ -218,10 +226,10 @@ func (se session) readLock(ctx context.Context) ([]string, error) {
 		})
 	})
 	switch {
-	case !a.wait(ctx):
+	case !read.wait(ctx):
 		return nil, fmt.Errorf("read %s/postmaster.pid: %w", se.data, ctx.Err())
-	case platform.Unknown(a.state.err):
-		return nil, a.state.err
+	case platform.Unknown(read.state.err):
+		return nil, read.state.err
 	}
-	return a.state.lines, nil
+	return read.state.lines, nil
 }

@@ -1,6 +1,9 @@
 // This file applies the shared settings and rules: the PostgreSQL settings and the lines for pg_hba.conf that
 // cluster.conf has for all instances. A wrong one could keep every instance from starting. So a real server tries them
 // first in a scratch folder (dryRun), and those that it refuses are left out.
+//
+// Such a test may also end without a result, as after a timeout. Its error then comes from platform.NoAnswer, and
+// platform.Unknown recognizes it. That is not a refusal.
 
 package postgres
 
@@ -30,6 +33,7 @@ const (
 	rulesEnd   = "# END rules of cluster.conf\n"
 )
 
+// sharedSum returns the checksum of the shared settings and rules.
 func (cf settings) sharedSum() string {
 	return strconv.FormatUint(uint64(SharedSum(cf.call.Param("settings"), cf.call.Param("hba"))), 10)
 }
@@ -41,17 +45,17 @@ func settingLines(all []Setting) (text string) {
 	return text
 }
 
-// validateAll is validate, and for an administrator's change also refuses wrong settings and rules. A start leaves
-// those out.
+// validateAll checks the parameters of the resource. In the action validate-all, which tests an administrator's
+// change, it also refuses wrong settings and rules. Other actions must not fail for those: a start leaves them out.
 func (cf settings) validateAll(ctx context.Context) error {
 	if err := cf.validate(ctx); err != nil || cf.call.Action != "validate-all" {
 		return err
 	}
-	settings, err1 := ParseSettings(cf.call.Param("settings"))
+	shared, err1 := ParseSettings(cf.call.Param("settings"))
 	rules, err2 := ParseRules(cf.call.Param("hba"))
 	err := cmp.Or(err1, err2)
-	if err == nil && len(settings)+len(rules) > 0 {
-		err = cf.preflight(ctx, settings, rules)
+	if err == nil && len(shared)+len(rules) > 0 {
+		err = cf.preflight(ctx, shared, rules)
 	}
 	if err != nil && !platform.Unknown(err) {
 		return cf.call.Misconfigured("%s", err.Error())
@@ -59,38 +63,40 @@ func (cf settings) validateAll(ctx context.Context) error {
 	return err
 }
 
-// preflight returns why a server would not work with these settings and rules. Without data it can only check the
-// names.
-func (cf settings) preflight(ctx context.Context, settings []Setting, rules []string) error {
+// preflight returns why a server would not work with these settings and rules. Without a database there is no
+// control file for dryRun, so it makes only the checks that need no server.
+func (cf settings) preflight(ctx context.Context, shared []Setting, rules []string) error {
 	var libraries []string
-	for _, s := range settings {
+	for _, s := range shared {
 		if err := s.Check(); err != nil {
 			return err
 		}
 		if err := cf.checkPrerequisites(s); err != nil {
 			return err
 		}
-		if s.Name == "session_preload_libraries" && s.Value != "" { // a wrong one ends every session
+		// A wrong library here would end every session, but a dry run opens no session. So a second dry run loads
+		// these libraries at its start.
+		if s.Name == "session_preload_libraries" && s.Value != "" {
 			libraries = []string{"--shared_preload_libraries=" + s.Value}
 		}
 	}
 	if cf.dir.readData("global/pg_control") == "" {
 		return nil
 	}
-	err := cf.dryRun(ctx, settings, rules)
+	err := cf.dryRun(ctx, shared, rules)
 	if err == nil && libraries != nil {
-		err = cf.dryRun(ctx, settings, rules, libraries...)
+		err = cf.dryRun(ctx, shared, rules, libraries...)
 	}
 	return err
 }
 
-// checkPrerequisites refuses a setting with which a start would fail only later than dryRun gets.
+// checkPrerequisites refuses a setting that would make a start fail at a later stage than dryRun reaches.
 func (cf settings) checkPrerequisites(s Setting) error {
 	count := func(dir string) int {
 		entries, _ := cf.call.Env.FS.ReadDir(cf.data + dir) // without data there are none
 		return len(entries)
 	}
-	number, _ := strconv.Atoi(s.Value)
+	number, _ := strconv.Atoi(s.Value) // Only the numeric settings below use it.
 	switch {
 	case s.Name == "max_replication_slots" && number < count("/pg_replslot"):
 		return fmt.Errorf("%v is less than the number of slots in %s; drop some first", s, cf.data)
@@ -116,19 +122,20 @@ func (cf settings) checkPrerequisites(s Setting) error {
 // dryRun starts a server in a folder that has nothing but a copy of the control file. It reads its settings, loads
 // libraries and certificates, gets its memory and reads the rules. Only then does it begin a recovery, which makes
 // pg_wal/archive_status, and ends at recovery.conf, a file that no version since 12 accepts.
-func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []string, options ...string) error {
+func (cf settings) dryRun(ctx context.Context, shared []Setting, rules []string, options ...string) error {
 	if err := cf.dir.makeFolder(path.Dir(cf.sharedFile())); err != nil {
 		return platform.NoAnswer(err)
 	}
 	var dir string
-	defer func() { _ = cf.asOwner(func() error { return os.RemoveAll(dir) }) }() // a boot removes it too
+	// While dir is "", this does nothing. If it fails, the next boot removes the folder.
+	defer func() { _ = cf.asOwner(func() error { return os.RemoveAll(dir) }) }()
 	files := map[string]string{
 		"PG_VERSION": cf.dir.readData("PG_VERSION"), "global/pg_control": cf.dir.readData("global/pg_control"),
 		"pg_hba.conf": strings.Join(rules, "\n") + "\nlocal all all reject\n", "pg_ident.conf": "",
 		"postgresql.auto.conf": "", "recovery.conf": "",
 		// Only the last value of a setting is checked, so ours come after those of ALTER SYSTEM.
 		"postgresql.conf": "include " + confQuote(cf.call.Env.FS.Path(cf.dir.config())) + "\n" + targetsOff +
-			cf.dir.readData("postgresql.auto.conf") + "\n" + settingLines(settings),
+			cf.dir.readData("postgresql.auto.conf") + "\n" + settingLines(shared),
 	}
 	named := cf.dir.inside(cf.dir.namedFiles())
 	err := cf.asOwner(func() (err error) {
@@ -141,7 +148,7 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 		return platform.NoAnswer(fmt.Errorf("test the settings of %s: %w", cf.call.Instance(), err))
 	}
 	if cf.procs.postmaster() != 0 && cf.dir.configured("huge_pages") == "on" {
-		options = append(options, "--huge_pages=try") // the running server has them
+		options = append(options, "--huge_pages=try") // The running server has taken the huge pages.
 	}
 	cmd, err := cf.dir.command(cf.dir.version(), "postgres", append(options, "-D", dir, "--data_directory="+dir,
 		"--hba_file="+dir+"/pg_hba.conf", "--ident_file="+dir+"/pg_ident.conf", "--external_pid_file="+dir+"/pid",
@@ -152,10 +159,10 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 	}
 	cmd.StartInGroup, cmd.Limit = false, dryRunLimit // A check must not take it for a leftover of the resource.
 	o, err := cf.call.Run(ctx, cmd)
-	// The server always fails in the end. It has accepted the settings if it got far enough to create that folder.
-	unaccepted := cf.asOwner(func() error { _, err := os.Stat(dir + "/" + statusFolder); return err })
+	// The server always fails in the end. It has accepted the settings if it got far enough to create statusFolder.
+	folderErr := cf.asOwner(func() error { _, err := os.Stat(dir + "/" + statusFolder); return err })
 	switch {
-	case err == nil && unaccepted == nil:
+	case err == nil && folderErr == nil:
 		return nil
 	case err != nil, o.ExitCode <= 0, ctx.Err() != nil: // The server has not given its verdict.
 		return platform.NoAnswer(fmt.Errorf("test the settings of %s: %w", cf.call.Instance(),
@@ -164,7 +171,8 @@ func (cf settings) dryRun(ctx context.Context, settings []Setting, rules []strin
 	return fmt.Errorf("PostgreSQL refuses that: %s", refusalReason(o.Lines(), dir))
 }
 
-// populate fills the folder of dryRun. Certificates may be named relative to the data folder.
+// populate fills the folder of dryRun with files, which maps names to contents. Settings may name files relative to
+// the data folder, so it also links the certificates there, and the entries that lead to the paths in named.
 func (cf settings) populate(dir string, files map[string]string, named []string) error {
 	for _, name := range []string{"base", "global", "pg_notify", "pg_dynshmem", "pg_tblspc", "pg_stat_tmp",
 		walFolder} {
@@ -177,7 +185,7 @@ func (cf settings) populate(dir string, files map[string]string, named []string)
 			return err
 		}
 	}
-	entries, unread := cf.call.Env.FS.ReadDir(cf.data)
+	entries, readErr := cf.call.Env.FS.ReadDir(cf.data)
 	for _, e := range entries {
 		if _, made := files[e.Name()]; made {
 			continue
@@ -191,7 +199,7 @@ func (cf settings) populate(dir string, files map[string]string, named []string)
 			return err
 		}
 	}
-	return unread
+	return readErr
 }
 
 // refusalReason picks the reason from the output of a server in dir that has not started.
@@ -220,7 +228,7 @@ func refusalReason(lines []string, dir string) string {
 func (cf settings) reload(ctx context.Context) error {
 	main := cf.procs.postmaster()
 	if main == 0 {
-		return nil // launch takes them
+		return nil // The server is not running, and its next start applies them.
 	}
 	cf.applyShared(ctx)
 	asking, cancel := platform.WithLimit(ctx, reloadLimit)
@@ -251,10 +259,10 @@ func (cf settings) applyShared(ctx context.Context) {
 // applySettings writes the settings that a server accepts. The error says why others are left out, or why it has
 // written nothing.
 func (cf settings) applySettings(ctx context.Context) error {
-	settings, unread := ParseSettings(cf.call.Param("settings"))
+	shared, parseErr := ParseSettings(cf.call.Param("settings"))
 	var refusal error
-	if len(settings) > 0 {
-		refusal = cf.preflight(ctx, settings, nil)
+	if len(shared) > 0 {
+		refusal = cf.preflight(ctx, shared, nil)
 	}
 	switch {
 	case platform.Unknown(refusal) && cf.call.Exists(cf.sharedFile()):
@@ -262,27 +270,28 @@ func (cf settings) applySettings(ctx context.Context) error {
 	// The test has no result, and no earlier settings exist, as after a boot. The server may need the settings to
 	// start, so it gets them untested.
 	case platform.Unknown(refusal):
-		settings = slices.DeleteFunc(settings, func(s Setting) bool { return s.Check() != nil })
+		shared = slices.DeleteFunc(shared, func(s Setting) bool { return s.Check() != nil })
 	case refusal != nil:
 		if err := cf.dryRun(ctx, nil, nil); err != nil {
-			return err // the node's own files are wrong
+			return err // The server fails even without the shared settings, so they are not to blame.
 		}
-		settings = cf.accepted(ctx, settings)
+		shared = cf.accepted(ctx, shared)
 	}
 	err := cf.dir.makeFolder(path.Dir(cf.sharedFile()))
 	if err == nil {
 		err = cf.asOwner(func() error {
-			return cf.call.Env.FS.WriteFile(cf.sharedFile(), []byte(settingLines(settings)), 0o600)
+			return cf.call.Env.FS.WriteFile(cf.sharedFile(), []byte(settingLines(shared)), 0o600)
 		})
 	}
-	return cmp.Or(err, unread, refusal)
+	return cmp.Or(err, parseErr, refusal)
 }
 
-// accepted returns the settings that a server takes together. One may need another that comes later.
-func (cf settings) accepted(ctx context.Context, settings []Setting) (good []Setting) {
+// accepted returns the settings that a server takes together. One may need another that comes later, so it goes
+// through the list again until a pass adds none.
+func (cf settings) accepted(ctx context.Context, shared []Setting) (good []Setting) {
 	for before := -1; len(good) > before; {
 		before = len(good)
-		for _, s := range settings {
+		for _, s := range shared {
 			if !slices.Contains(good, s) && cf.preflight(ctx, append(good, s), nil) == nil {
 				good = append(good, s)
 			}

@@ -1,4 +1,5 @@
-// This file reads and writes the parameters settings and hba, which all instances of a database share.
+// This file parses and formats two parameters of the resource in cluster.conf, which apply to all instances of a
+// database. The parameter "settings" has entries for postgresql.conf, and "hba" has lines for pg_hba.conf.
 
 package postgres
 
@@ -15,8 +16,7 @@ import (
 
 // These are the names under which a check reports on the settings.
 const (
-	// SharedDigest names the digest of the parameters settings and hba that an instance has taken. SharedSum makes its
-	// sum.
+	// SharedDigest names the checksum of the parameters "settings" and "hba" as an instance has last applied them.
 	SharedDigest = "the settings in cluster.conf"
 	// PendingRestart is the kind of problem of a server with settings that only a restart puts into effect.
 	PendingRestart = "pending-restart"
@@ -24,7 +24,7 @@ const (
 	SettingsNotInForce = "settings-not-in-force"
 )
 
-// SharedSum returns the sum of SharedDigest for the values of the parameters settings and hba.
+// SharedSum returns the checksum that an instance reports as SharedDigest once it has applied these values.
 func SharedSum(settings, hba string) uint32 {
 	return crc32.ChecksumIEEE([]byte(settings + "\n" + hba))
 }
@@ -44,12 +44,14 @@ func (s Setting) String() string {
 	return s.Name + "=" + s.Value
 }
 
+// settingWord matches the first setting of a text. Its groups are the name, a quoted value and a bare value. One of
+// the last two is always empty.
 var settingWord = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^([A-Za-z_]\w*(?:\.[A-Za-z_]\w*)?)=(?:'((?:[^']|'')*)'|([^\s']+))(?:\s+|$)`)
 })
 
-// ParseSettings reads the parameter settings: results of Setting.String, with blanks between them. With an error, it
-// returns the settings in front of the fault.
+// ParseSettings reads the parameter "settings", which has results of Setting.String with blanks between them. After an
+// error, it returns the settings that precede the fault.
 func ParseSettings(text string) (all []Setting, err error) {
 	for text = strings.TrimSpace(text); text != ""; {
 		m := settingWord().FindStringSubmatch(text)
@@ -57,7 +59,8 @@ func ParseSettings(text string) (all []Setting, err error) {
 			name, _, _ := strings.Cut(strings.Fields(text)[0], "=")
 			return all, fmt.Errorf("cannot parse the settings at %q; write NAME=VALUE or NAME='SOME WORDS'", name)
 		}
-		s := Setting{strings.ToLower(m[1]), strings.ReplaceAll(m[2], "''", "'") + m[3]}
+		name, quoted, bare := m[1], m[2], m[3]
+		s := Setting{Name: strings.ToLower(name), Value: strings.ReplaceAll(quoted, "''", "'") + bare}
 		if slices.ContainsFunc(all, func(other Setting) bool { return other.Name == s.Name }) {
 			return all, fmt.Errorf("%s is set twice; remove one", s.Name)
 		}
@@ -78,11 +81,13 @@ func FormatSettings(all []Setting) string {
 // nodeSettings may differ between the nodes.
 var nodeSettings = []string{"listen_addresses", "unix_socket_directories", "hba_file", "ident_file", "config_file"}
 
-// clusterSettings are made by the agent, besides those that ownSettings finds.
+// clusterSettings are set by the resource agent. So are the settings of the replication, such as primary_conninfo and
+// port, which the pattern ownSettings matches.
 var clusterSettings = []string{
 	"data_directory", "hot_standby", "wal_log_hints", "restart_after_crash", "synchronized_standby_slots",
 }
 
+// belongsToCluster reports whether the resource agent manages a setting, so that the administrator must not set it.
 func belongsToCluster(name string) bool {
 	if strings.Contains(name, ".") { // It is a setting of an extension.
 		return false
@@ -92,8 +97,8 @@ func belongsToCluster(name string) bool {
 
 // Check refuses a setting that the cluster cannot work with. Only a server knows whether it is valid.
 func (s Setting) Check() error {
-	const fewestSenders = 2 // a base backup takes two
-	number, _ := strconv.Atoi(s.Value)
+	const fewestSenders = 2            // a base backup takes two
+	number, _ := strconv.Atoi(s.Value) // It matters only for the two limits. Text counts as 0, and is refused.
 	on := isOn(s.Value)
 	waitsForStandby := on || s.Value == "remote_apply"
 	limitsStandbys := s.Name == "max_wal_senders" || s.Name == "max_replication_slots"
@@ -122,18 +127,11 @@ const RuleSeparator = "; "
 // ParseRules reads the parameter hba, and returns its lines with single blanks between their fields. Only a server
 // knows whether they are valid.
 func ParseRules(text string) (lines []string, err error) {
-	quoted := false
-	split := func(text string, at func(rune) bool) []string {
-		return strings.FieldsFunc(text, func(r rune) bool {
-			quoted = quoted != (r == '"')
-			return !quoted && at(r)
-		})
-	}
 	if strings.Count(text, `"`)%2 != 0 {
 		return nil, fmt.Errorf("a line for pg_hba.conf lacks a closing %c", '"')
 	}
-	for _, part := range split(text, func(r rune) bool { return r == ';' }) {
-		fields := split(part, unicode.IsSpace)
+	for _, part := range splitOutsideQuotes(text, func(r rune) bool { return r == ';' }) {
+		fields := splitOutsideQuotes(part, unicode.IsSpace)
 		line := strings.Join(fields, " ")
 		switch {
 		case line == "":
@@ -146,6 +144,17 @@ func ParseRules(text string) (lines []string, err error) {
 		lines = append(lines, line)
 	}
 	return lines, nil
+}
+
+// splitOutsideQuotes is strings.FieldsFunc, but ignores the separators between double quotes.
+func splitOutsideQuotes(text string, isSeparator func(rune) bool) []string {
+	quoted := false
+	return strings.FieldsFunc(text, func(r rune) bool {
+		if r == '"' {
+			quoted = !quoted
+		}
+		return !quoted && isSeparator(r)
+	})
 }
 
 // isOn reports whether the value of a setting of PostgreSQL means "on".

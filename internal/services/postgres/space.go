@@ -1,4 +1,8 @@
-// This file finds room for a base backup on disks that still have the old data.
+// This file finds room for a base backup on disks that still have the old data. A base backup is the copy of the
+// primary with which a standby is rebuilt.
+//
+// In this file, "to" is the primary, and "fresh" is the folder that will get the copy. A location is a tablespace or
+// the WAL's folder: link is its name in the data folder, and dir is where it is on this node.
 
 package postgres
 
@@ -15,8 +19,8 @@ import (
 	"github.com/haobox/haobox/platform/volume"
 )
 
-// sizeSQL adds up the files below a folder of the primary, without the temporary ones. The role Login may not call
-// pg_database_size for every database.
+// sizeSQL adds up the files below a folder of the primary, without the temporary ones. pg_database_size would be
+// simpler, but the role with which standbys log in may not call it for every database.
 const sizeSQL = `WITH RECURSIVE f (name, size, isdir) AS (SELECT %s::text, 0::bigint, true UNION ALL
 	SELECT f.name || '/' || e, s.size, s.isdir FROM f, pg_ls_dir(CASE WHEN f.isdir THEN f.name END, true, false) e,
 		pg_stat_file(f.name || '/' || e, true) s WHERE e !~ '^(pgsql_tmp|t[0-9]|lost.found)')
@@ -38,11 +42,12 @@ func (sb standby) demands(ctx context.Context, to *upstream, fresh string, locat
 		if err != nil {
 			continue
 		}
-		size, _ := strconv.ParseUint(row[0], 10, 64)
+		size, _ := strconv.ParseUint(row[0], 10, 64) // query returns at least one field.
 		i := slices.IndexFunc(all, func(d demand) bool { return !sb.dir.onDifferentMounts(d.dir, at.dir) })
 		if i < 0 {
 			i = len(all)
-			all = append(all, demand{at.dir, 2 * uint64(to.segment)})
+			margin := 2 * uint64(to.segment) // Each file system gets two WAL segments to spare.
+			all = append(all, demand{dir: at.dir, size: margin})
 		}
 		all[i].size += size
 	}
@@ -53,15 +58,17 @@ func (sb standby) demands(ctx context.Context, to *upstream, fresh string, locat
 // not fit beside them, which would fill the disk and load the primary again with every attempt.
 func (sb standby) makeRoom(ctx context.Context, to *upstream, fresh string, locations []location) error {
 	if sb.rebuildAsked() && sb.meta("delete_old") == "true" {
+		// Delete nothing unless the programs of the primary's version are installed here.
 		if _, err := sb.dir.binFolder(to.version); err != nil {
 			return err
 		}
 		sb.call.Noticef("Deleting the old data of %s, as requested", sb.call.Instance())
 		return sb.swap.deleteOld(locations)
 	}
-	if filled, err := sb.dir.hasData(); !filled {
+	filled, err := sb.dir.hasData()
+	if !filled {
 		// Without old data, the size is not checked. The copy may fit even if it looks too large, because a file
-		// system may compress it.
+		// system may compress it. err is nil unless the folder could not be read.
 		return err
 	}
 	for _, d := range sb.demands(ctx, to, fresh, locations) {
@@ -78,8 +85,8 @@ func (sb standby) roomAdvice() string {
 		cmp.Or(sb.meta("service"), "SERVICE"), sb.meta("on_node"))
 }
 
-// deleteOld deletes the tables and the WAL, after prepareRebuild. Settings and logs stay for moveAside. The control
-// file goes first, and in one step, so that the rest no longer counts as data.
+// deleteOld deletes the tables and the WAL, after prepareRebuild. Settings and logs stay for moveAside. The folder of
+// the control file goes first, and in one step, so that the rest no longer counts as data.
 func (sw dataSwap) deleteOld(locations []location) error {
 	const doomed = "haobox.deleted"
 	err := sw.asOwner(func() error {
@@ -104,7 +111,7 @@ func (sw dataSwap) deleteOld(locations []location) error {
 			continue
 		}
 		names, _ := sw.dir.entries(sw.data + "/" + at.link)
-		// Other servers may have their folders there.
+		// Other servers may use the same tablespace, so only the folders of this major version are deleted.
 		own := without(names, func(name string) bool { return !strings.HasPrefix(name, prefix) })
 		if err := sw.removeEntries(at.dir, own); err != nil {
 			return err

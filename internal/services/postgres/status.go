@@ -3,6 +3,11 @@
 // The exit status says whether the server is stopped, a standby, a primary, or has failed. Report.Health has what does
 // not fail the check: the problems that the inspections find, why a standby is unfit for a promotion, and a stall,
 // which means that the disk or the WAL takes no writes. rgmanager decides whether a failover would cure a stall.
+//
+// The check has two stages. First, monitor probes the disk and tries a login. Its result v says why commits cannot end
+// (stalled), why no client can connect (hung), or why the disk refuses writes (broken). v.err and the server's role
+// are from the last login that has ended, and v.answered says that it ended during this check. Then, if the server
+// responds, the "inspections" look for lesser problems. ck.watch keeps results from one check to the next.
 
 package postgres
 
@@ -68,21 +73,21 @@ func (ck checker) status(ctx context.Context) error {
 	if ck.user.err != nil && len(ck.procs.list().All()) > 0 { // Without its user, nothing can be said about a server.
 		return platform.NoAnswer(ck.user.err)
 	}
-	state, main := ck.state(), ck.procs.postmaster()
-	if main == 0 {
+	state, postmaster := ck.state(), ck.procs.postmaster()
+	if postmaster == 0 {
 		return ck.statusWithoutServer(ctx, state)
 	}
-	v := ck.monitor.examine(ctx, main)
+	v := ck.monitor.examine(ctx, postmaster)
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case ck.procs.postmaster() == 0:
+	case ck.procs.postmaster() == 0: // The server has ended during the probes.
 		return ck.statusWithoutServer(ctx, state)
 	}
 	if v.answered && v.stopping {
 		ck.sql.close() // A smart shutdown would wait for the agent's session.
 	}
-	if v.locked {
+	if v.locked { // A lock on a system catalog keeps logins waiting.
 		ck.monitor.endAbandonedLogins()
 	}
 	v.stalled = cmp.Or(v.stalled, v.broken, ck.monitor.trackFlush(v))
@@ -100,12 +105,14 @@ func (ck checker) status(ctx context.Context) error {
 	}
 	replayPaused := v.answered && v.paused
 	if replayPaused && v.stalled == "" {
+		// A standby pauses its replay if one of its limits is below the primary's. Then it fails, to get a restart.
 		return ck.conf.checkLimits(ctx)
 	}
 	return nil
 }
 
-// failure returns why the check of a server fails, or nil.
+// failure returns why the check of a server fails, or nil. state is what the agent has last made of the server, and
+// v.known says that the probe has found out whether it really is a standby.
 func (ck checker) failure(v liveness, state string) error {
 	code := agents.Generic
 	if state == statePromoted || v.saysPrimary() {
@@ -151,7 +158,8 @@ func meetsEveryClient(refusal *pgsql.Error) bool {
 // reportHealth sets Report.Health. If the server is too slow to be inspected, it reports the results of the last
 // inspection.
 func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
-	locked := ck.monitor.trackWaiting(&ck.watch.locked, 0, v.locked)
+	const noPosition = 0 // A wait for a lock has no position in the WAL.
+	lockedForLong := ck.monitor.trackWaiting(&ck.watch.locked, noPosition, v.locked)
 	lockedOut := ck.isLockedOut(v) // The inspections may open or close the session, so this comes first.
 	responsive := v.answered && v.stalled == ""
 	canQuery := v.err == nil || ck.sql.isOpen()
@@ -159,8 +167,8 @@ func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
 		ck.inspectInTime(ctx, standby)
 	}
 	var found resource.Health
-	var waited time.Duration
-	ck.watch.with(func() { found, waited = ck.watch.health, ck.watch.waited })
+	var loginWait time.Duration
+	ck.watch.with(func() { found, loginWait = ck.watch.health, ck.watch.waited })
 	found.Stalled, found.Problems = v.stalled, slices.Clone(found.Problems)
 	if !standby {
 		found.Unfit, found.NotReplaying = "", false
@@ -174,10 +182,10 @@ func (ck checker) reportHealth(ctx context.Context, v liveness, standby bool) {
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemLogin,
 			Text:   "refuses the agent's login: " + v.err.Error(),
 			Remedy: "correct that; until then it cannot change its synchronous standby"})
-	case waited >= stuckLimit && v.stalled == "":
+	case loginWait >= stuckLimit && v.stalled == "":
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemSlowLogin,
 			Text: "keeps new connections waiting", Remedy: "check the node's load and pg_locks"})
-	case locked:
+	case lockedForLong:
 		found.Problems = append(found.Problems, resource.Problem{Kind: problemSlowLogin,
 			Text:   "a locked system catalog keeps new connections to the database postgres waiting",
 			Remedy: "connect to another database of the primary, and look at pg_locks"})
@@ -215,27 +223,29 @@ func (ck checker) inspectInTime(ctx context.Context, standby bool) {
 	}
 	lent := ck.sql.fork(ck.detached())
 	*lent.cache, *ck.sql.cache = *ck.sql.cache, sessionState{}
-	own := newChecker(lent)
-	a := ck.watch.inspection.start(func(x *inspected) {
+	inspector := newChecker(lent)
+	inspection := ck.watch.inspection.start(func(result *inspected) {
 		ctx, cancel := platform.WithLimit(ctx, inspectLimit)
 		defer cancel()
-		own.inspect(ctx, standby)
+		inspector.inspect(ctx, standby)
 		if ctx.Err() == nil {
-			x.health = own.call.Report.Health
+			result.health = inspector.call.Report.Health
 		}
 	})
+	// The extra round, half a second, lets inspections that obey their limit end and give the session back.
 	limited, cancel := platform.WithLimit(ctx, inspectLimit+round)
 	defer cancel()
-	if !a.wait(limited) {
-		go func() { <-a.done; own.sql.close() }()
+	if !inspection.wait(limited) {
+		go func() { <-inspection.done; inspector.sql.close() }()
 		return
 	}
 	*ck.sql.cache = *lent.cache
-	if a.state.health != nil {
-		ck.watch.with(func() { ck.watch.health = *a.state.health })
+	if inspection.state.health != nil {
+		ck.watch.with(func() { ck.watch.health = *inspection.state.health })
 	}
 }
 
+// statusWithoutServer is the check of an instance that has no postmaster. Any process that is left fails it.
 func (ck checker) statusWithoutServer(ctx context.Context, state string) error {
 	ck.procs.awaitCollector()
 	left := slices.DeleteFunc(ck.procs.list().All(), ck.procs.isDying)
@@ -260,10 +270,11 @@ func (ck checker) statusWithoutServer(ctx context.Context, state string) error {
 // reportStoppedHealth sets Report.Health of an instance whose server is stopped on purpose. Clients wait for the first
 // check after a demotion, so that one does not write to the disk.
 func (ck checker) reportStoppedHealth(ctx context.Context) {
-	why, first := ck.monitor.diskStall(), false
-	ck.watch.with(func() { first, ck.watch.halted = ck.watch.halted, false })
-	if why == "" && !first {
-		v := ck.monitor.examine(ctx, 0)
+	why, firstSinceStop := ck.monitor.diskStall(), false
+	ck.watch.with(func() { firstSinceStop, ck.watch.halted = ck.watch.halted, false })
+	if why == "" && !firstSinceStop {
+		const noPostmaster = 0 // Only the disk is probed.
+		v := ck.monitor.examine(ctx, noPostmaster)
 		why = cmp.Or(v.stalled, v.broken)
 	}
 	ck.call.Report.Health = &resource.Health{Stalled: why, Unfit: why}

@@ -1,6 +1,9 @@
 // This file exchanges the data of an instance for a new copy, and keeps the old data. The new copy is first written to
 // a folder called fresh. WAL and tablespaces on other disks (locations) each go to a stage, a folder inside their
 // final one. Then moveAside moves the old data to a folder called kept, and install moves the new data into place.
+//
+// The order of the moves matters. dataDir.entries lists controlFolder ("global", which has pg_control) last, and
+// leaves out the stage. asOwner runs a function with the rights of the server's user.
 
 package postgres
 
@@ -44,7 +47,8 @@ func newDataSwap(a *action) dataSwap {
 	return dataSwap{action: a, dir: dataDir{a}}
 }
 
-// prepareRebuild makes the folders, and returns the one for the base backup.
+// prepareRebuild makes the folders, and returns the one for the base backup. It refuses a data folder that contains a
+// mount or a location, apart from the WAL's folder, because moveAside moves all that is inside it.
 func (sw dataSwap) prepareRebuild(locations []location) (fresh string, err error) {
 	below := sw.call.ResolveMountPoint(sw.data, nil) + "/"
 	mounts, err := agents.Mounts(sw.call)
@@ -78,7 +82,8 @@ func (sw dataSwap) prepareRebuild(locations []location) (fresh string, err error
 	return fresh, sw.clearStages(fresh, locations)
 }
 
-// clearStages removes what a base backup has written. fresh itself stays, for swapInterrupted.
+// clearStages removes what a base backup has written. fresh itself stays, because swapInterrupted recognizes an
+// unfinished exchange by it.
 func (sw dataSwap) clearStages(fresh string, locations []location) error {
 	return sw.asOwner(func() error {
 		names, err := sw.dir.entries(fresh)
@@ -98,8 +103,12 @@ func (sw dataSwap) clearStages(fresh string, locations []location) error {
 func (sw dataSwap) moveAside(ctx context.Context, fresh, kept string, locations []location) error {
 	resumed := sw.call.Exists(kept)
 	all, err := sw.planTransfers(fresh, kept, locations)
-	if err != nil || !slices.ContainsFunc(all, func(t *transfer) bool { return t.names != nil }) {
+	if err != nil {
 		return err
+	}
+	hasOldData := slices.ContainsFunc(all, func(t *transfer) bool { return t.names != nil })
+	if !hasOldData {
+		return nil
 	}
 	err = sw.dir.makeFolder(kept)
 	for _, t := range all {
@@ -113,7 +122,8 @@ func (sw dataSwap) moveAside(ctx context.Context, fresh, kept string, locations 
 				sw.call.Warn(sw.dropTransfer(t))
 			}
 		}
-		_ = sw.call.Env.FS.Remove(kept) // root may have made it
+		// Root may have made kept, and dropTransfer then cannot remove it. A folder with content stays.
+		_ = sw.call.Env.FS.Remove(kept)
 		return fmt.Errorf("keep the old data of %s in %s: %w; free up space, or move it away yourself",
 			sw.data, kept, err)
 	}
@@ -139,6 +149,7 @@ func (sw dataSwap) planTransfers(fresh, kept string, locations []location) ([]*t
 		return nil, err
 	}
 	all := []*transfer{{from: sw.data, to: kept, names: names}}
+	// kept is the name of the data folder plus a suffix. The old data of each location get the same suffix.
 	version, suffix := sw.dir.version(), strings.TrimPrefix(kept, sw.dir.sibling(""))
 	err = sw.asOwner(func() error {
 		for _, at := range locations {
@@ -190,7 +201,8 @@ func (sw dataSwap) relink(kept string, parts []*transfer) error {
 	return err
 }
 
-// install moves a base backup to where the old data were.
+// install moves a base backup to where the old data were. For each location, fresh has a link to its stage. install
+// empties that stage into the location, and makes the link of a tablespace lead there. The data folder comes last.
 func (sw dataSwap) install(ctx context.Context, fresh string, locations []location) error {
 	for _, at := range locations {
 		link := fresh + "/" + at.link
@@ -277,10 +289,13 @@ func (sw dataSwap) moveAll(ctx context.Context, from, to string) (err error) {
 	return err
 }
 
+// moveEntry renames one entry of a transfer. Across disks it copies the entry, unless prepareTransfer has done so, and
+// then removes the original. It syncs both folders.
 func (sw dataSwap) moveEntry(ctx context.Context, t *transfer, name string) error {
 	from, copied := t.from+"/"+name, t.copied
 	if !copied {
-		// os.Rename refuses a folder that an interrupted copy has begun, before the kernel can answer with EXDEV.
+		// This is not os.Rename, which refuses a target that is a folder before the kernel can answer with EXDEV. An
+		// interrupted copy leaves such a folder.
 		err := sw.asOwner(func() error {
 			return syscall.Rename(sw.call.Env.FS.Path(from), sw.call.Env.FS.Path(t.to+"/"+name))
 		})
@@ -340,7 +355,8 @@ func verifyCopies(ctx context.Context, from, to string, names []string) error {
 		if err := volume.Uncache(copied); err != nil {
 			return err
 		}
-		if !samePrefix(file, copied, -1) {
+		const wholeFile = -1
+		if !samePrefix(file, copied, wholeFile) {
 			return fmt.Errorf("%s differs from the original", copied)
 		}
 		return ctx.Err()
@@ -353,7 +369,8 @@ func verifyCopies(ctx context.Context, from, to string, names []string) error {
 	return nil
 }
 
-// checkRoom asks for no room for what an interrupted copy has written, because cp overwrites that in place.
+// checkRoom returns an error unless the disk of to can take the entries and still have spareRoom free. What an
+// interrupted copy has written needs no new room, because cp overwrites it in place.
 func (sw dataSwap) checkRoom(from, to string, names []string) error {
 	free, err := volume.Room(sw.call.Env.FS.Path(to))
 	if err != nil {

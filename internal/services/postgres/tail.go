@@ -30,22 +30,25 @@ const (
 	tailForeign
 )
 
-// readTail reads the last timeline of own, from the last record in front of the fork on.
+// readTail says who has written the last timeline of own beyond fork. The tail is foreign if a transaction record
+// follows a shutdown checkpoint, because only a restarted server writes that. The checkpoint may be the last record
+// before the fork. r.err is set if a file could not be read, and is nil if it merely has no valid record.
 func readTail(data fs.FS, own walExtent, fork lsn) (walTail, error) {
 	r := walReader{walFormat: own.walFormat, history: own.history, data: data}
 	defer r.close()
-	// The first record of a timeline ends a recovery, and may be a shutdown checkpoint for that reason.
+	// The first record of a timeline ends a recovery, and may be a shutdown checkpoint for that reason. So it is
+	// skipped. anyLink accepts a record without a test of its link to the one before.
 	begin := own.history[len(own.history)-1].begin
 	first, _ := r.read(begin, anyLink)
 	at, restarted := max(fork, first.end), false
 	if fork > begin {
-		before, found := r.last(begin, fork-1, fork)
+		before, found := r.last(begin, fork-1, fork) // It searches backwards for the last record that ends by fork.
 		if !found || before.end != fork {
 			return tailUnknown, r.err
 		}
 		restarted = before != first && before.isShutdown()
 	}
-	for at < own.stop {
+	for at < own.stop { // own.stop is the end of the last complete record.
 		next, ok := r.read(at, anyLink)
 		switch {
 		case !ok:
@@ -71,8 +74,10 @@ func endedByPromotion(file string, id uint64) bool {
 
 // checkTail returns nil if the tail of an abandoned timeline may be discarded. A foreign tail never may. If a failover
 // has abandoned the timeline, the tail must be proven to be from the cluster's own server. Any other timeline was
-// abandoned by an administrator, and its WAL may be long gone, so an unknown tail passes. same is the result of
-// compareWAL.
+// abandoned by an administrator, and its WAL may be long gone, so an unknown tail passes.
+//
+// to is the present primary, and own is this instance's WAL. same is false if the two are known to differ before the
+// fork, so that the tail cannot continue the primary's WAL.
 func (sb standby) checkTail(ctx context.Context, to *upstream, own walExtent, fork lsn, same bool) (err error) {
 	tail := tailUnknown
 	if same {
@@ -80,6 +85,7 @@ func (sb standby) checkTail(ctx context.Context, to *upstream, own walExtent, fo
 			return readTail(data, own, min(fork, own.end))
 		})
 	}
+	// It was a failover if the primary's history has this instance's last timeline, and a promotion has ended that.
 	last := len(own.history) - 1
 	failover := last < len(to.history) && to.history[last] == own.history[last] &&
 		endedByPromotion(to.historyFile, own.history[last].id)

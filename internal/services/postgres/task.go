@@ -14,12 +14,16 @@ type task[T any] struct {
 
 // attempt is one run of a task.
 type attempt[T any] struct {
-	state    T
-	done     chan struct{}
+	// state is what the work fills in. It is complete once the attempt has ended.
+	state T
+	// done is closed when the work has ended.
+	done chan struct{}
+	// panicked is the value with which the work has panicked, or nil. It may be read only after done is closed.
 	panicked any
 }
 
-// start begins an attempt, unless one is under way. It returns the one that runs.
+// start runs work in a new attempt, and returns that. If an attempt is still under way, it returns that one instead,
+// and work is not called.
 func (t *task[T]) start(work func(*T)) *attempt[T] {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -54,7 +58,8 @@ func (a *attempt[T]) ended() bool {
 	}
 }
 
-// wait reports whether the attempt ends before ctx does.
+// wait waits until the attempt or ctx has ended, and reports whether the attempt has. If the work has panicked, wait
+// panics in turn: rgmanager recovers from a panic in the goroutine of an action, but any other would end it.
 func (a *attempt[T]) wait(ctx context.Context) bool {
 	select {
 	case <-a.done:
@@ -62,7 +67,7 @@ func (a *attempt[T]) wait(ctx context.Context) bool {
 	}
 	ended := a.ended()
 	if ended && a.panicked != nil {
-		panic(a.panicked) // rgmanager survives that only in the goroutine of an action
+		panic(a.panicked)
 	}
 	return ended
 }

@@ -1,4 +1,5 @@
-// This file has positions in the WAL, timelines, and the names of the files that hold them.
+// This file has positions in PostgreSQL's write-ahead log (WAL), timelines, and the names of the files that hold them.
+// The log is divided into files of equal size, the "segments". Each promotion begins a new timeline.
 
 package postgres
 
@@ -54,7 +55,7 @@ func parseHistory(id uint64, file string) (h history) {
 	return append(h, timeline{id, begin})
 }
 
-// end returns where timeline number i of the history ends.
+// end returns where the timeline h[i] ends. The last one has no end, so its result is the highest position.
 func (h history) end(i int) lsn {
 	if i+1 < len(h) {
 		return h[i+1].begin
@@ -69,16 +70,18 @@ func (h history) fork(other history) (at lsn, ambiguous bool) {
 	for n < min(len(h), len(other)) && h[n] == other[n] {
 		n++
 	}
-	if n == 0 {
+	if n == 0 { // Not even the first timelines agree, so the histories cannot be compared.
 		return 0, true
 	}
+	// They part where the first of them leaves their last common timeline.
 	return min(h.end(n-1), other.end(n-1)), slices.ContainsFunc(h[n:], func(a timeline) bool {
 		return slices.ContainsFunc(other[n:], func(b timeline) bool { return a.id == b.id })
 	})
 }
 
 // walFile returns the name of the file that has the byte at a position, in segments of size bytes. A timeline that
-// begins inside a segment gets a copy of its first part.
+// begins inside a segment gets a copy of its first part, so the name has the last timeline that begins before the end
+// of the segment.
 func (h history) walFile(at, size lsn) string {
 	last := at - at%size + size - 1
 	i := len(h) - 1
@@ -88,7 +91,7 @@ func (h history) walFile(at, size lsn) string {
 	return fmt.Sprintf("%08X%08X%08X", h[i].id, uint64(at)>>32, uint64(uint32(at))/uint64(size))
 }
 
-// until returns the history without the timelines that begin at a position or later.
+// until returns the history without the timelines that begin at a position or later. It always keeps the first.
 func (h history) until(at lsn) history {
 	for len(h) > 1 && h[len(h)-1].begin >= at {
 		h = h[:len(h)-1]
@@ -101,14 +104,16 @@ func isWALFile(name string) bool {
 	return len(name) >= walNameLength && strings.Trim(name[:walNameLength], "0123456789ABCDEF") == ""
 }
 
-// The name of a segment has the timeline and then the position, in hexadecimal digits.
+// The name of a segment has three numbers of 8 hexadecimal digits: the timeline, the upper 32 bits of its position,
+// and the lower 32 bits divided by the size of a segment.
 const (
 	walNameLength  = 24
 	timelineDigits = 8
 )
 
-// isSpareSegment reports whether a segment has nothing for the position in its name. The server renames old segments
-// for later use. Bytes 8 to 15 of each page have its position, in the byte order of the machine.
+// isSpareSegment reports whether a file is an old segment that the server has renamed for later use, so that it has
+// nothing for the position in its name. Bytes 8 to 15 of each page have its real position, in the byte order of the
+// machine. name must satisfy isWALFile. A file with a suffix, or one that cannot be read, is not a spare.
 func isSpareSegment(file io.ReaderAt, name string, size int64) bool {
 	var position [8]byte
 	high, _ := strconv.ParseUint(name[timelineDigits:2*timelineDigits], 16, 32) // isWALFile has checked the digits

@@ -1,4 +1,9 @@
-// This file makes the data for a new major version.
+// This file converts the data of a stopped server for a new major version of PostgreSQL. The result goes into a new
+// folder, so the old data stay usable.
+//
+// Two things keep data at rest from being started as a second primary. standby.signal makes the next start that of a
+// standby, and the "guard" makes any start with the administrator's postgresql.conf fail. The upgrade tools must start
+// the old server, so both are put back afterwards.
 
 package postgres
 
@@ -23,6 +28,7 @@ type Upgrade struct {
 	// Data, Config and Bin are the parameters data, config_file and bindir for the new version, or "".
 	Data, Config, Bin string
 
+	// old and next give access to the data and the server of each version, and from and to are the version numbers.
 	old, next instance
 	from, to  string
 	method    upgradeMethod
@@ -42,31 +48,34 @@ type upgradeMethod interface {
 func NewUpgrade(
 	env platform.Env, m agents.Machine, name string, params []agents.Param, version string,
 ) (*Upgrade, error) {
-	p, err := openInstance(env, m, name, params)
+	old, err := openInstance(env, m, name, params)
 	if err != nil {
 		return nil, err
 	}
-	u := &Upgrade{old: p, from: p.dir.version(), to: version}
+	u := &Upgrade{old: old, from: old.dir.version(), to: version}
 	if u.from == "" {
-		return nil, fmt.Errorf("%s has no database; check that its disk is mounted", p.data)
+		return nil, fmt.Errorf("%s has no database; check that its disk is mounted", old.data)
 	}
-	u.Data = upgradedData(p.data, u.from, u.to)
-	config := p.dir.config()
-	if cluster := path.Base(path.Dir(config)); config == debianConfigs+u.from+"/"+cluster+"/postgresql.conf" {
+	u.Data = upgradedData(old.data, u.from, u.to)
+	config := old.dir.config()
+	cluster := path.Base(path.Dir(config)) // Debian calls each instance a cluster, and names its folder after it.
+	debianLayout := config == debianConfigs+u.from+"/"+cluster+"/postgresql.conf"
+	if debianLayout {
 		u.method, u.Config = debianUpgrade{u, cluster}, debianConfigs+u.to+"/"+cluster+"/postgresql.conf"
 	} else {
-		u.method, u.Bin = plainUpgrade{u}, upgradedBin(p.call.Param("bindir"), u.from, u.to)
-		u.Config = strings.Replace(p.call.Param("config_file"), p.data+"/", u.Data+"/", 1)
+		u.method, u.Bin = plainUpgrade{u}, upgradedBin(old.call.Param("bindir"), u.from, u.to)
+		u.Config = strings.Replace(old.call.Param("config_file"), old.data+"/", u.Data+"/", 1)
 	}
 	// The tools run under a name of their own, so that Discard finds them, and spares the cluster's server.
 	u.next, err = openInstance(env, m, name+"-upgrade", []agents.Param{
-		{Name: "data", Value: u.Data}, {Name: "user", Value: p.call.Param("user")},
+		{Name: "data", Value: u.Data}, {Name: "user", Value: old.call.Param("user")},
 		{Name: "config_file", Value: u.Config}, {Name: "bindir", Value: u.Bin},
 	})
 	return u, err
 }
 
-// upgradedData returns the data folder for another major version.
+// upgradedData returns the data folder for another major version. From 15 to 16, /srv/15/main becomes /srv/16/main,
+// and both /srv/data and /srv/data-15 become /srv/data-16.
 func upgradedData(data, from, to string) string {
 	if at := strings.LastIndex(data, "/"+from+"/"); at >= 0 {
 		return data[:at] + "/" + to + data[at+len("/"+from):]
@@ -75,11 +84,14 @@ func upgradedData(data, from, to string) string {
 }
 
 // upgradedBin returns the bindir for another major version, or "" if the old one does not name its version.
+// For example, /usr/pgsql-15/bin becomes /usr/pgsql-16/bin.
 func upgradedBin(bin, from, to string) string {
-	if m := regexp.MustCompile(`^(.*[^\d.])` + regexp.QuoteMeta(from) + `(/.*)?$`).FindStringSubmatch(bin); m != nil {
-		return m[1] + to + m[2]
+	m := regexp.MustCompile(`^(.*[^\d.])` + regexp.QuoteMeta(from) + `(/.*)?$`).FindStringSubmatch(bin)
+	if m == nil {
+		return ""
 	}
-	return ""
+	before, after := m[1], m[2]
+	return before + to + after
 }
 
 // Check returns the options for Run, or why the upgrade would fail. The old server must be running. If Check succeeds,
@@ -104,12 +116,11 @@ func (u *Upgrade) Check(ctx context.Context) ([]string, error) {
 // Run copies the data of the stopped server to Data, and leaves no server running. The old data stay usable. say gets
 // the output.
 func (u *Upgrade) Run(ctx context.Context, options []string, say func(line string)) error {
-	p := u.old
 	if err := u.next.dir.makeFolder(u.Data); err != nil {
 		return err
 	}
 	// pg_upgrade refuses a standby.
-	if err := p.call.Env.FS.Remove(p.data + "/standby.signal"); err != nil && !errors.Is(err, os.ErrNotExist) {
+	if err := u.old.call.Env.FS.Remove(u.old.data + "/standby.signal"); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	err := u.method.convert(ctx, options, say)
@@ -117,10 +128,10 @@ func (u *Upgrade) Run(ctx context.Context, options []string, say func(line strin
 	// The tools start both servers, and may leave one running. Each of these steps must be tried after any failure, or
 	// the old data could be left as those of an unguarded primary.
 	ctx = context.WithoutCancel(ctx)
-	oldErr := p.server.halt(ctx)
+	oldErr := u.old.server.halt(ctx)
 	newErr := u.next.server.halt(ctx)
-	markErr := p.dir.markStandby()
-	guardErr := newGuard(p.action).install()
+	markErr := u.old.dir.markStandby()
+	guardErr := newGuard(u.old.action).install()
 	return cmp.Or(err, oldErr, newErr, markErr, guardErr)
 }
 
@@ -145,13 +156,12 @@ func (u *Upgrade) Checkpoints(ctx context.Context) (Checkpoints, error) {
 
 // Discard ends and removes whatever Run has left, even in a process that was killed.
 func (u *Upgrade) Discard(ctx context.Context, say func(line string)) error {
-	p := u.old
 	err := u.next.server.halt(ctx)
-	if err == nil && p.procs.postmaster() == 0 { // Otherwise the cluster is running the old version again.
-		haltErr := p.server.halt(ctx)
-		markErr := p.dir.markStandby() // Even if a process is left, the next start must be that of a standby.
+	if err == nil && u.old.procs.postmaster() == 0 { // Otherwise the cluster is running the old version again.
+		haltErr := u.old.server.halt(ctx)
+		markErr := u.old.dir.markStandby() // Even if a process is left, the next start must be that of a standby.
 		err = cmp.Or(haltErr, markErr)
-		p.call.Warn(newGuard(p.action).install())
+		u.old.call.Warn(newGuard(u.old.action).install())
 	}
 	if err == nil {
 		err = u.method.discard(ctx, say)
@@ -159,10 +169,10 @@ func (u *Upgrade) Discard(ctx context.Context, say func(line string)) error {
 	if err != nil {
 		return err
 	}
-	if !p.call.Exists(u.Data) || u.next.dir.isBare() {
+	if !u.old.call.Exists(u.Data) || u.next.dir.isBare() { // A bare folder belongs to root, and has no database.
 		return nil
 	}
-	return u.next.swap.clearStages(u.Data, nil)
+	return u.next.swap.clearStages(u.Data, nil) // This empties the folder.
 }
 
 // runTool runs a program in a folder, as the server's user, who controls the files that it reads.
@@ -171,7 +181,7 @@ func (u *Upgrade) runTool(ctx context.Context, say func(string), dir string, arg
 	if cmd.Path, err = u.next.call.Find(cmd.Path); err != nil {
 		return err
 	}
-	why := ""
+	why := "" // This becomes the first error message in the output.
 	output := &agents.LineWriter{Line: func(line string) {
 		say(line)
 		_, rest, _ := strings.Cut(strings.Replace(line, "Error: ", "error: ", 1), "error: ")

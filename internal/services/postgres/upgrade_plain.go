@@ -21,10 +21,15 @@ import (
 // upgradeOutput is the folder in the new data where pg_upgrade 15 and later leave their logs after a failure.
 const upgradeOutput = "pg_upgrade_output.d"
 
-// plainUpgrade converts the data with initdb and pg_upgrade, and needs nothing of a distribution.
+// plainUpgrade is the upgradeMethod that converts the data with initdb and pg_upgrade, and needs nothing of a
+// distribution.
+//
+// u.old and u.next are the instances of the old and the new version, and u.from and u.to are their major versions.
+// u.Data is the new data folder.
 type plainUpgrade struct{ *Upgrade }
 
-// check returns the options of initdb. The first one is for pg_upgrade too.
+// check makes sure that the new version is installed and accepts the present settings. It returns the options of
+// initdb for convert, and needs the old server to be running.
 func (u plainUpgrade) check(ctx context.Context) ([]string, error) {
 	o, err := u.askNew(ctx, "pg_upgrade", "--version")
 	if err != nil || !regexp.MustCompile(`\) `+u.to+`\D`).MatchString(o.Stdout) {
@@ -46,6 +51,7 @@ func (u plainUpgrade) check(ctx context.Context) ([]string, error) {
 	return u.initOptions(ctx)
 }
 
+// askNew runs a program of the new version.
 func (u plainUpgrade) askNew(ctx context.Context, program string, args ...string) (agents.Output, error) {
 	cmd, err := u.next.dir.command(u.to, program, args...)
 	if err != nil {
@@ -54,13 +60,15 @@ func (u plainUpgrade) askNew(ctx context.Context, program string, args ...string
 	return u.next.call.Run(ctx, cmd)
 }
 
-// initOptions asks the running server for all that pg_upgrade wants to be the same in the new data.
+// initOptions asks the running server for all that pg_upgrade wants to be the same in the new data, and returns it as
+// options of initdb. The first is always --username.
 func (u plainUpgrade) initOptions(ctx context.Context) ([]string, error) {
 	defer u.old.sql.close()
 	ctx, cancel := platform.WithLimit(ctx, answerLimit)
 	defer cancel()
-	// The role 10 is the one that initdb has made. Checksums are the default from version 18 on.
-	row, err := u.old.sql.row(ctx, 7, `SELECT '--username=' || pg_get_userbyid(10),
+	// The role with the OID 10 is the superuser that initdb has made. Checksums are the default from version 18 on.
+	const columns = 7
+	row, err := u.old.sql.row(ctx, columns, `SELECT '--username=' || pg_get_userbyid(10),
 		'--encoding=' || pg_encoding_to_char(encoding), '--lc-collate=' || datcollate, '--lc-ctype=' || datctype,
 		'--wal-segsize=' || (pg_control_init()).bytes_per_wal_segment / 1048576,
 		CASE WHEN current_setting('data_checksums') = 'on' THEN '--data-checksums'
@@ -79,6 +87,7 @@ func (u plainUpgrade) logs() string { return u.next.dir.sibling(".upgrade") }
 // private is the folder with the socket and the settings of the servers that pg_upgrade starts.
 func (u plainUpgrade) private() string { return path.Dir(u.next.pidFile()) }
 
+// convert fills u.Data from the stopped old server. options are the result of check.
 func (u plainUpgrade) convert(ctx context.Context, options []string, say func(string)) error {
 	next, onDisk := u.next, u.old.call.Env.FS.Path
 	oldBin, err1 := u.old.dir.binFolder(u.from)
@@ -94,7 +103,8 @@ func (u plainUpgrade) convert(ctx context.Context, options []string, say func(st
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
-	err := u.runTool(ctx, say, u.logs(), onDisk(newBin+"/pg_upgrade"), options[0],
+	usernameOption := options[0]
+	err := u.runTool(ctx, say, u.logs(), onDisk(newBin+"/pg_upgrade"), usernameOption,
 		"--socketdir", onDisk(u.private()),
 		"-b", onDisk(oldBin), "-d", onDisk(u.old.data), "-o", oldOptions,
 		"-B", onDisk(newBin), "-D", onDisk(u.Data), "-O", newOptions)
@@ -113,6 +123,7 @@ func (u plainUpgrade) initNewData(ctx context.Context, bin string, options []str
 			return err
 		}
 	}
+	// This empties the folder of the logs, which an earlier attempt may have used.
 	if err := u.next.swap.clearStages(u.logs(), nil); err != nil {
 		return err
 	}
@@ -136,8 +147,12 @@ func (u plainUpgrade) carrySettings() error {
 	return u.next.dir.writeLocalFiles(u.Data, files)
 }
 
-// serverOptions returns the options for a server that pg_upgrade starts. It has the libraries and limits of the
-// service, passes the guard, admits only pg_upgrade, and keeps what the standbys need after a rollback.
+// serverOptions writes the configuration file name for a server that pg_upgrade starts, and returns that server's
+// options. The server has the libraries and limits of the service, admits only pg_upgrade, and keeps the WAL that the
+// standbys need after a rollback.
+//
+// The administrator's postgresql.conf includes a guard: an invalid recovery target, which keeps anybody but the
+// cluster from starting a server. targetsOff overrides it.
 func (u plainUpgrade) serverOptions(p instance, name string, more ...string) (string, error) {
 	onDisk := p.call.Env.FS.Path
 	text := fmt.Sprintf("wal_keep_size = '512MB'\ninclude %s\ninclude_if_exists %s\n%s",
@@ -168,6 +183,7 @@ func (u plainUpgrade) newTablespaces(d dataDir) (all []string) {
 	return all
 }
 
+// discard removes what convert has made outside u.Data: the folders of the new version in the tablespaces.
 func (u plainUpgrade) discard(context.Context, func(string)) (err error) {
 	for _, dir := range u.newTablespaces(u.next.dir) {
 		err = errors.Join(err, u.next.asOwner(func() error { return os.RemoveAll(u.next.call.Env.FS.Path(dir)) }))

@@ -1,5 +1,10 @@
 // This file finds the ends of records in WAL files. The layout is the same in PostgreSQL 13 to 18, in the byte order
 // of the machine (xlog_internal.h, xlogrecord.h and pg_control.h of the server's headers).
+//
+// The WAL is a stream of records, and an lsn is a byte position in it. The stream is stored in files called segments,
+// which consist of pages. Each page begins with a header, and each record links to the one before it. Every promotion
+// begins a new timeline. A history lists the timelines that lead to the present one, and so says which file has a
+// position.
 
 package postgres
 
@@ -46,7 +51,7 @@ const walManager, walSwitch, kindMask = 0, 0x40, 0xF0
 // A record of walManager with the kind walShutdown is a shutdown checkpoint. transactionManager writes the commits.
 const walShutdown, transactionManager = 0, 1
 
-// noLimit is behind all WAL.
+// noLimit is a position after all WAL.
 const noLimit = lsn(math.MaxUint64)
 
 var native = binary.NativeEndian
@@ -55,9 +60,9 @@ var castagnoli = sync.OnceValue(func() *crc32.Table { return crc32.MakeTable(crc
 
 // walFormat is what all WAL files of a database have in common.
 type walFormat struct {
-	system        uint64
-	magic         uint16
-	page, segment lsn
+	system        uint64 // the system identifier of the database
+	magic         uint16 // the version of the WAL format
+	page, segment lsn    // their sizes in bytes
 }
 
 // parseFormat reads the first bytes of a segment. It reports false if they are not a header.
@@ -69,6 +74,7 @@ func parseFormat(header [longPageHeader]byte) (walFormat, bool) {
 	return f, powersOfTwo && inRange
 }
 
+// roundUp rounds a position up to a multiple of unit, which must be a power of two.
 func roundUp(at, unit lsn) lsn { return (at + unit - 1) &^ (unit - 1) }
 
 // walReader reads the WAL along one history. The caller must call close.
@@ -79,9 +85,10 @@ type walReader struct {
 	data fs.FS
 	// err is the first failure to read a file. No result counts after it. A missing or short file is only the end.
 	err error
-	// at is behind the last byte that was asked for, whether that was valid or not.
+	// at is the position after the last byte that was asked for, whether that was valid or not.
 	at lsn
 
+	// file is the open segment or nil, and name is its path in data.
 	file fs.File
 	name string
 	// buffer has the valid page at the position loaded, or is empty.
@@ -122,7 +129,7 @@ func (r *walReader) load(page lsn) bool {
 		r.buffer = make([]byte, r.page)
 	}
 	b := r.buffer[:r.page]
-	r.buffer = b[:0]
+	r.buffer = b[:0] // The buffer counts as empty until the new page has proven valid.
 	if !r.open(page) {
 		return false
 	}
@@ -144,6 +151,7 @@ func (r *walReader) belongsAt(b []byte, page lsn) bool {
 	if native.Uint16(b[pageMagic:]) != r.magic || lsn(native.Uint64(b[pageAddress:])) != page {
 		return false
 	}
+	// The page must be from the timeline that was current at its position: the last one that begins there or before.
 	written := r.history.until(page + 1)
 	if uint64(native.Uint32(b[pageTimeline:])) != written[len(written)-1].id {
 		return false
@@ -179,15 +187,17 @@ func (r *walReader) rest() lsn {
 
 // record is a complete record with the right checksum.
 type record struct {
-	// start is its first byte, stop is behind its last one, and end is where the server says that it ends.
+	// start is its first byte, and stop is the position after its last one. end also includes the padding after it, so
+	// the next record follows there.
 	start, stop, end lsn
-	manager, kind    byte
+	// manager is the part of PostgreSQL that has written it, and kind is its type within that part.
+	manager, kind byte
 }
 
 func (r record) isShutdown() bool { return r.manager == walManager && r.kind == walShutdown }
 
-// read returns the record at a position, or behind the page header there. follows judges its link to the record
-// before, which tells it from what a reused file had in that place.
+// read returns the record at a position, or after the page header there. follows is given the record's start and its
+// link to the previous record, and must accept that link. This tells the record from old data in a reused file.
 //
 // A record, and even its header, may span pages. Each pass of the loop takes the part that is on one page:
 //
@@ -233,7 +243,7 @@ func (r *walReader) read(at lsn, follows func(start, previous lsn) bool) (rec re
 			return rec, false
 		}
 		if r.rest() == 0 && native.Uint16(r.buffer[pageFlags:])&pageOverwrites != 0 {
-			return r.read(page, follows)
+			return r.read(page, follows) // A crash has cut this record off, and the next one begins on this page.
 		}
 		if r.rest() != length-done {
 			return rec, false
@@ -287,9 +297,10 @@ func (r *walReader) last(floor, near, limit lsn) (record, bool) {
 	return r.scan(floor, limit, anyLink)
 }
 
-// lastSegment returns the beginning of the last segment in the unbroken series behind a position, or that position.
+// lastSegment returns the beginning of the last segment in the unbroken series after a position, or that position.
 // The server completes and flushes each segment before it begins the next one.
 func (r *walReader) lastSegment(at lsn) lsn {
+	// next > at guards against an overflow.
 	for next := at - at%r.segment + r.segment; next > at && r.load(next); next += r.segment {
 		at = next
 	}

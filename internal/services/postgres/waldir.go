@@ -1,4 +1,6 @@
-// This file reads and changes the files in pg_wal.
+// This file reads and changes the files in pg_wal, PostgreSQL's write-ahead log (WAL). Each promotion begins a new
+// timeline, whose history file lists its ancestors. A "placeholder" is a history file of ours that only reserves the
+// number of a timeline which the archive has from another server, so that a promotion skips that number.
 
 package postgres
 
@@ -18,8 +20,8 @@ import (
 )
 
 // walDir is the folder pg_wal: the segments, the history files and their archive status. It also fetches files from
-// the archive (fetch.go) and finds the end of the WAL (position.go). It reads only files, so its answers are the same
-// whether the server is running or not.
+// the archive (fetch.go) and finds the end of the WAL (position.go). It never asks the server, so its answers are the
+// same whether the server is running or not.
 type walDir struct {
 	*action
 	dir dataDir
@@ -31,14 +33,15 @@ func newWALDir(a *action) walDir {
 
 // walFiles lists the local WAL, sorted.
 func (wd walDir) walFiles() (names []string) {
-	entries, _ := wd.call.Env.FS.ReadDir(wd.data + "/pg_wal") // the server cannot start without it
+	entries, _ := wd.call.Env.FS.ReadDir(wd.data + "/pg_wal") // If it cannot be read, no server can start either.
 	for _, e := range entries {
 		names = append(names, e.Name())
 	}
 	return names
 }
 
-// ownHistory returns the history of the newest timeline that the data know. A standby heads for that one.
+// ownHistory returns the history of the newest timeline in pg_wal, which a standby tries to reach. Timeline 1 has no
+// history file.
 func (wd walDir) ownHistory() history {
 	for _, name := range slices.Backward(wd.walFiles()) {
 		if id, ok := parseHistoryName(name); ok && !wd.isPlaceholder(id) {
@@ -48,7 +51,8 @@ func (wd walDir) ownHistory() history {
 	return parseHistory(1, "")
 }
 
-// saveWAL copies the history files, and the segments from the position of first on.
+// saveWAL copies the history files into dir, and the segments of all timelines from the position of the segment first
+// on.
 func (wd walDir) saveWAL(ctx context.Context, dir, first string) error {
 	if err := wd.dir.makeFolder(dir); err != nil {
 		return err
@@ -57,6 +61,7 @@ func (wd walDir) saveWAL(ctx context.Context, dir, first string) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		// A segment's name is its timeline and then its position, in hexadecimal digits of a fixed width.
 		wantedSegment := isWALFile(name) && name[timelineDigits:walNameLength] >= first[timelineDigits:]
 		if !wantedSegment && !strings.HasSuffix(name, ".history") {
 			continue
@@ -120,7 +125,8 @@ func (wd walDir) addPlaceholders(first, last uint64) error {
 		}
 		name := historyName(id)
 		statusErr := wd.setArchiveStatus(name, archiveDone)
-		// A promotion goes on after an error here, and only this file keeps it from taking the timeline.
+		// The file is written even after statusErr. A promotion goes on after an error here, and only this file keeps
+		// it from taking the timeline.
 		writeErr := wd.dir.writeData("pg_wal/"+name, placeholder)
 		if err := cmp.Or(statusErr, writeErr); err != nil {
 			return fmt.Errorf("reserve timeline %d in %s: %w", id, wd.data, err)
@@ -129,12 +135,14 @@ func (wd walDir) addPlaceholders(first, last uint64) error {
 	return nil
 }
 
-// dropPlaceholders removes those of a promotion that has not happened. A server that starts would head for the last.
+// dropPlaceholders removes the placeholders above the newest real timeline, which are left from a promotion that has
+// not happened. A server that starts would try to reach the last of them.
 func (wd walDir) dropPlaceholders() error {
 	for _, id := range slices.Backward(wd.historyFiles()) {
 		if !wd.isPlaceholder(id) {
 			break
 		}
+		// An empty text removes the file.
 		if err := wd.dir.writeData("pg_wal/"+historyName(id), ""); err != nil {
 			return err
 		}
@@ -145,7 +153,8 @@ func (wd walDir) dropPlaceholders() error {
 	return nil
 }
 
-// setArchiveStatus makes a file of pg_wal archiveReady or archiveDone.
+// setArchiveStatus marks a file of pg_wal as archiveReady or archiveDone. The status is the suffix of an empty file in
+// statusFolder.
 func (wd walDir) setArchiveStatus(name, status string) error {
 	file, other := wd.data+"/"+statusFolder+name, archiveReady
 	if status == archiveReady {
@@ -166,7 +175,7 @@ func (wd walDir) setArchiveStatus(name, status string) error {
 // waitingFiles returns the files that are ready, in the order in which the archiver takes them.
 func (wd walDir) waitingFiles() []string {
 	var histories, others []string
-	entries, _ := wd.call.Env.FS.ReadDir(wd.data + "/" + statusFolder) // the server makes it
+	entries, _ := wd.call.Env.FS.ReadDir(wd.data + "/" + statusFolder) // It may be missing until the server makes it.
 	for _, e := range entries {
 		switch name, ready := strings.CutSuffix(e.Name(), archiveReady); {
 		case ready && strings.HasSuffix(name, ".history"):
@@ -178,7 +187,7 @@ func (wd walDir) waitingFiles() []string {
 	return append(histories, others...)
 }
 
-// lacksRoom returns why so many bytes do not fit into pg_wal, or "".
+// lacksRoom returns why so many bytes do not fit into pg_wal. It returns "" if they do, or if that is unknown.
 func (wd walDir) lacksRoom(need uint64) string {
 	dir := wd.data + "/pg_wal"
 	if room, err := volume.Room(wd.call.Env.FS.Path(dir)); err != nil || room >= need {

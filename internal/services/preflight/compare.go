@@ -2,7 +2,7 @@
 //
 // Each node takes an "inventory" of the application: its units, accounts, packages and configuration files. The
 // "reference" is the node that has the shared data. The other nodes must use the same IDs for the accounts that own
-// those data.
+// those data. A difference between nodes is a warning, unless cluster.conf lists its fingerprint as accepted.
 
 package preflight
 
@@ -22,14 +22,15 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// Comparison is a question for the inventories of some applications. Release 0.3.0 answers it with nothing.
+// Comparison is a question for the inventories of some applications. A node with release 0.3.0 returns none.
 type Comparison struct {
 	Requests []inventory.Request `json:"requests"`
 	// Points are the mount points of all services.
 	Points []string `json:"points,omitempty"`
 }
 
-// Applications is inventory.Applications for the nodes of a configuration.
+// Applications returns the applications of a set of services, and the mount points of all those services. Only the
+// names of the nodes are taken from conf.
 func Applications(conf *config.Config, set *resource.Set) (all []inventory.Application, points []string) {
 	var nodes []string
 	for _, n := range conf.Nodes {
@@ -41,7 +42,7 @@ func Applications(conf *config.Config, set *resource.Set) (all []inventory.Appli
 // compareNodes compares the nodes of the applications that are new, or get other units, file systems or nodes. An old
 // difference does not stand in the way of any other change.
 func (c Change) compareNodes(ctx context.Context, old, now *resource.Set, ask Ask, r *report) error {
-	if slices.ContainsFunc(r.findings, isUnknown) { // A node that does not answer would cost another wait.
+	if slices.ContainsFunc(r.findings, isUnknown) { // A node has not answered, and would be waited for again.
 		return nil
 	}
 	before, _ := Applications(c.Old, old)
@@ -86,13 +87,15 @@ func (c Change) Differences(ctx context.Context, service string, ask Ask) (out a
 	if len(all) == 0 {
 		return out, nil
 	}
+	// After an error, services is nil. The rest then finds no difference, and the error is returned at the end.
 	services, _, err := c.takeInventories(ctx, all, points, ask)
 	nodes, accepted := services[service], set.ByID(service).AcceptedDifferences()
 	out.Warnings = nodes.Remarks(accepted)
 	for _, d := range nodes.Differences() {
 		out.Fingerprints = append(out.Fingerprints, d.Fingerprints...)
 	}
-	if len(nodes) < len(all[0].Nodes) { // What was accepted for a node that is away stays so.
+	// all has only the application of this service. If one of its nodes is away, what was accepted stays accepted.
+	if len(nodes) < len(all[0].Nodes) {
 		out.Fingerprints = append(out.Fingerprints, accepted...)
 	}
 	slices.Sort(out.Fingerprints)
@@ -115,6 +118,7 @@ func (c Change) takeInventories(
 			nodes := services[a.Service]
 			next = append(next, inventory.Request{Application: a, Uses: nodes.Uses(), Reference: c.reference(nodes)})
 		}
+		// Stop if the answers have raised no new question, or if a node has not answered.
 		if reflect.DeepEqual(next, asked) || slices.ContainsFunc(found, isUnknown) {
 			break
 		}
@@ -137,7 +141,7 @@ func splitAnswers(answers map[string][]api.Finding) (services map[string]invento
 			if f.Verdict != api.VerdictInventory {
 				found = append(found, f)
 			}
-			if f.Inventory == nil { // Version 8 of the protocol drops it.
+			if f.Inventory == nil { // It is another finding, or version 8 of the protocol has dropped the inventory.
 				continue
 			}
 			if services[f.Inventory.Service] == nil {
@@ -173,7 +177,7 @@ func (n Node) answerComparison(ctx context.Context, q *Comparison) []api.Finding
 		if !slices.Contains(r.Nodes, n.Name) || len(r.Units) == 0 {
 			continue
 		}
-		r.Data = inventory.DataUnknown
+		r.Data = inventory.DataUnknown // The shared disk may or may not be mounted here.
 		result, err := collector.Take(ctx, r)
 		if err != nil {
 			text := fmt.Sprintf("%s was not compared on %s: %v", r.Service, n.Name, err)

@@ -25,10 +25,11 @@ import (
 
 // firewallMemory is what a Watch remembers of firewalld.
 type firewallMemory struct {
-	// pruned says that firewalld has had no rules of services but those in kept.
+	// pruned says that the last removal of unwanted rules has succeeded. kept are the rules that were wanted then.
 	pruned bool
 	kept   []firewalld.Rule
-	// onOwner is the last access that an owner has reported. It still counts after that owner has failed.
+	// onOwner is how open each port was on its service's owner at the last report. It still counts after that owner
+	// has failed.
 	onOwner map[servicePort]api.PortAccess
 }
 
@@ -38,7 +39,8 @@ type servicePort struct {
 }
 
 // KeepFirewall opens the open_ports of the services that this node may run, closes those that it has opened for
-// others, and reports on some ports. names are those of this node on all rings. logf gets each change.
+// other services, and reports how open the given ports are. names are this node's names in all networks of corosync.
+// logf gets each change.
 func (w *Watch) KeepFirewall(
 	ctx context.Context, ports []executor.ServicePort, names []string, logf func(string, ...any),
 ) (report api.Firewall) {
@@ -50,17 +52,18 @@ func (w *Watch) KeepFirewall(
 		w.syncRules(v, logf)
 		report.Running = true
 		for _, p := range ports {
-			if top := w.tops[p.Service]; top != nil {
+			if top := w.tops[p.Service]; top != nil { // tops has the resource tree of each service.
 				report.Ports = append(report.Ports, v.examine(top, p.Port))
 			}
 		}
 	})
-	if err != nil { // The absence of firewalld is no error, so it may be running.
+	if err != nil { // firewall.With succeeds if firewalld is absent, so after an error it may well be running.
 		return api.Firewall{Running: true, Fault: err.Error()}
 	}
 	return report
 }
 
+// syncRules adds the rules that are wanted on this node, and removes all others that have ServicePriority.
 func (w *Watch) syncRules(v firewallView, logf func(string, ...any)) {
 	wanted := v.metricsRules(w.node.Metrics)
 	for _, top := range w.node.Current.Tree {
@@ -71,11 +74,13 @@ func (w *Watch) syncRules(v firewallView, logf func(string, ...any)) {
 	for _, r := range v.Add(wanted...) {
 		logf("Added to zone %s of firewalld: %v", r.Zone, r)
 	}
-	if m := &w.firewall; !m.pruned || !slices.Equal(m.kept, wanted) { // It reads all zones, which is slow.
+	// Prune reads all zones, which is slow. So it runs only if the wanted rules have changed since its last success.
+	memory := &w.firewall
+	if !memory.pruned || !slices.Equal(memory.kept, wanted) {
 		for _, r := range v.Prune(firewall.ServicePriority, wanted) {
 			logf("Removed from zone %s of firewalld: %v", r.Zone, r)
 		}
-		m.pruned, m.kept = v.Err() == nil, wanted
+		memory.pruned, memory.kept = v.Err() == nil, wanted
 	}
 }
 
@@ -125,7 +130,9 @@ func (v firewallView) links(top *resource.Node) (all []firewall.Link) {
 	return all
 }
 
-// rules returns those for the open_ports of a service. They are confined to its addresses, if it has any.
+// rules returns the rules for the open_ports of a service. They are confined to its addresses, if it has any. Nearby
+// and other clients may arrive in different zones, so each gets a rule, unless the administrator has banned those
+// clients with the zone drop or block.
 func (v firewallView) rules(top *resource.Node) (all []firewalld.Rule) {
 	for _, ports := range top.OpenPorts() {
 		for _, l := range v.links(top) {
@@ -143,7 +150,8 @@ func (v firewallView) rules(top *resource.Node) (all []firewalld.Rule) {
 	return all
 }
 
-// metricsRules returns those for the port of the metrics. rgmanager itself refuses the clients that are not allowed.
+// metricsRules returns the rules for the port of the metrics. rgmanager itself refuses the clients that are not
+// allowed.
 func (v firewallView) metricsRules(m *config.Metrics) (all []firewalld.Rule) {
 	if m == nil || !m.Firewall {
 		return nil

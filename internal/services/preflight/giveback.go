@@ -31,7 +31,7 @@ type takeover struct {
 
 // takenResource is what a takeover has done for one resource.
 type takenResource struct {
-	// Resource, Units and Own are those of its rivals.Claim.
+	// Resource, Units and Own are those of its rivals.Claim. Own says that the cluster starts the units itself.
 	Resource string   `json:"resource"`
 	Units    []string `json:"units"`
 	Own      bool     `json:"own,omitempty"`
@@ -62,7 +62,8 @@ func (n Node) readTakeover(version int) (t takeover, err error) {
 	return t, err
 }
 
-// recordTakeover notes how the units of the claims are, before anything is done to them.
+// recordTakeover notes how the units of the new claims are, before anything is done to them. current are the claims of
+// the configuration in force, whose units are never stopped.
 func (n Node) recordTakeover(ctx context.Context, version int, claims, current []rivals.Claim) error {
 	t, err := n.readTakeover(version)
 	if err != nil {
@@ -90,12 +91,13 @@ func (n Node) unitsInUse(
 	ctx context.Context, r takenResource, current []rivals.Claim,
 ) (running, enabled []string, err error) {
 	claim := rivals.Claim{Resource: r.Resource, Units: r.Units, Own: r.Own}
-	cures, _, err := n.InspectNew(ctx, []rivals.Claim{claim}, current)
-	for _, cure := range cures {
-		if cure.Verb == "stop" {
-			running = append(running, cure.Unit)
+	// InspectNew says what a takeover would do now: "stop" a unit that is running, or "disable" one that is enabled.
+	remedies, _, err := n.InspectNew(ctx, []rivals.Claim{claim}, current)
+	for _, remedy := range remedies {
+		if remedy.Verb == "stop" {
+			running = append(running, remedy.Unit)
 		} else {
-			enabled = append(enabled, cure.Unit)
+			enabled = append(enabled, remedy.Unit)
 		}
 	}
 	return running, enabled, err
@@ -112,18 +114,20 @@ func (n Node) giveBack(ctx context.Context, version int) (found []api.Finding) {
 	}
 	current := rivals.Claims(n.Current, n.Name)
 	for _, r := range t.Resources {
-		shares := func(c rivals.Claim) bool { return len(without(c.Units, r.Units)) < len(c.Units) }
-		if !slices.ContainsFunc(current, shares) {
+		sharesUnit := func(c rivals.Claim) bool { return len(without(c.Units, r.Units)) < len(c.Units) }
+		if !slices.ContainsFunc(current, sharesUnit) {
 			found = append(found, n.restoreUnits(ctx, r, current)...)
 		}
 	}
 	if t.Resources != nil {
-		_ = n.Env.FS.Remove(takeoverPath) // What stays is true all the same, until the next takeover replaces it.
+		// If the file stays, it still describes the units correctly, and the next takeover replaces it.
+		_ = n.Env.FS.Remove(takeoverPath)
 	}
 	return found
 }
 
-// restoreUnits enables and starts the units of a resource, and then looks whether they are as they were.
+// restoreUnits enables and starts the units of a resource, and then checks that they are as they were. It returns
+// a finding for each unit that it had to change. The verdict "step" marks one that reports a success.
 func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rivals.Claim) (found []api.Finding) {
 	running, enabled, err := n.unitsInUse(ctx, r, current)
 	toStart, toEnable := without(r.Stopped, running), without(r.Disabled, enabled)
@@ -137,7 +141,7 @@ func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rival
 	if failure != nil {
 		why = strings.ReplaceAll(failure.Error(), "\n", "; ")
 	}
-	report := func(verb, past string, units, done []string) {
+	addFindings := func(verb, past string, units, done []string) {
 		for _, unit := range units {
 			f := api.Finding{Verdict: step, Text: fmt.Sprintf("%s %s on %s again", past, unit, n.Name)}
 			if !slices.Contains(done, unit) {
@@ -150,8 +154,8 @@ func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rival
 			found = append(found, f)
 		}
 	}
-	report("enable", "enabled", toEnable, enabled)
-	report("start", "started", toStart, running)
+	addFindings("enable", "enabled", toEnable, enabled)
+	addFindings("start", "started", toStart, running)
 	return found
 }
 

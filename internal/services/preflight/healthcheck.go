@@ -57,7 +57,7 @@ type trial struct {
 	Live bool `json:"live,omitempty"`
 }
 
-// newTrial returns that of a service. points are the mount points of all services.
+// newTrial returns the trial of the service top, without Nodes and Live. points are the mount points of all services.
 func newTrial(top *resource.Node, points []string) trial {
 	t := trial{Service: top.ID(), Check: top.HealthCheck(), Mounts: []string{"/run", "/var/run"}}
 	file := prober.File(t.Check)
@@ -76,6 +76,7 @@ func newTrial(top *resource.Node, points []string) trial {
 	return t
 }
 
+// isBelow reports whether a file is inside one of the folders.
 func isBelow(file string, folders ...string) bool {
 	return slices.ContainsFunc(folders, func(f string) bool { return strings.HasPrefix(file, path.Clean(f)+"/") })
 }
@@ -95,12 +96,13 @@ func (c Change) trials(old, now *resource.Set) (all []trial) {
 		}
 		was := old.ByID(top.ID())
 		changed := was == nil || asksMore(was.HealthCheck(), t.Check)
+		// The running service says something about the new check only if its resources stay the same.
 		t.Live = changed && was != nil && sameResources(was, top)
 		for _, n := range c.Old.Nodes {
 			if !now.Allows(top, n.Name) || prober.File(t.Check) == "" {
 				continue
 			}
-			if changed || !old.Allows(was, n.Name) {
+			if changed || !old.Allows(was, n.Name) { // If was is nil, changed is true.
 				t.Nodes = append(t.Nodes, n.Name)
 			}
 		}
@@ -148,7 +150,8 @@ func asksMore(old, now resource.HealthCheck) bool {
 	return old.Timeout > now.Timeout
 }
 
-// sameResources ignores the attributes of a <service>, which say where and when it runs.
+// sameResources reports whether two trees have the same resources. It ignores the attributes of a <service>, which say
+// where and when it runs.
 func sameResources(a, b *resource.Node) bool {
 	sameAttrs := a.Resource.Rule.Type == "service" || slices.Equal(a.Resource.Attrs, b.Resource.Attrs)
 	return a.ID() == b.ID() && sameAttrs && slices.EqualFunc(a.Children, b.Children, sameResources)
@@ -162,6 +165,7 @@ func (c Change) tryHealthChecks(ctx context.Context, trials []trial, ask Ask, r 
 		if err != nil {
 			return err
 		}
+		// expected only tells r.add which nodes should have answered, so that it can warn of the missing ones.
 		var expected Question
 		for _, t := range batch {
 			expected.Services = append(expected.Services, Service{Nodes: t.Nodes})
@@ -174,6 +178,7 @@ func (c Change) tryHealthChecks(ctx context.Context, trials []trial, ask Ask, r 
 	return nil
 }
 
+// answerHealthChecks runs the trials in text, which is JSON, on this node, all at the same time.
 func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []api.Finding) {
 	var trials []trial
 	if json.Unmarshal(text, &trials) != nil {
@@ -195,7 +200,8 @@ func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []api.
 	return found
 }
 
-// tryHealthCheck runs no command and quotes no answer unless the question is authentic.
+// tryHealthCheck runs one trial on this node, and returns nil if it finds nothing wrong. Unless the question is known
+// to be neither forged nor replayed (n.Authentic), it runs no command and does not quote the service's answer.
 func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 	if why := n.missingFile(t); why != "" && slices.Contains(t.Nodes, n.Name) {
 		return []api.Finding{{
@@ -217,6 +223,7 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 	p := prober.New(n.Env, n.Machine)
 	var result healthcheck.Result
 	failures := 0
+	// The last attempt must begin early enough to end within trialLimit. Poll always makes at least one.
 	for range platform.Poll(ctx, n.Env.Clock, trialPause, trialLimit-t.Check.Timeout) {
 		result = p.Check(ctx, t.Check)
 		if result.Outcome == healthcheck.Passed {
@@ -248,6 +255,7 @@ func (n Node) missingFile(t trial) string {
 	if file == "" || isBelow(file, t.Mounts...) {
 		return ""
 	}
+	// A folder that is empty or missing may be a mount point. Nothing is expected to be mounted below /usr or /etc.
 	mayAppear := t.MayMount && path.IsAbs(file) && !isBelow(file, "/usr", "/etc")
 	if mayAppear {
 		if entries, _ := n.Env.FS.ReadDir(path.Dir(file)); len(entries) == 0 {

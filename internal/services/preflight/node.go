@@ -31,7 +31,8 @@ import (
 // systemd units that the cluster will start from now on.
 //
 // A "claim" names the units or the mount of a resource, which only the cluster may start. A "rival" is anything else
-// that would start them, and a "remedy" is the call of systemctl that ends a rival.
+// that would start them, and a "remedy" is the call of systemctl that ends a rival. To "give back"
+// undoes a takeover. A "comparison" asks what the node has installed, so that differences between nodes can be found.
 
 const (
 	// checkLimit bounds the check on a node. Our choice: a look at all disks may take 30 s.
@@ -48,7 +49,7 @@ func (q Question) Limit() time.Duration {
 	return checkLimit
 }
 
-// wanted returns those remedies that the question asks for.
+// wanted returns those remedies that the question asks for. With KeepEnabled, units are stopped but not disabled.
 func (q Question) wanted(all []rivals.Remedy) []rivals.Remedy {
 	return slices.DeleteFunc(all, func(r rivals.Remedy) bool { return q.KeepEnabled && r.Verb != "stop" })
 }
@@ -98,7 +99,8 @@ type candidate struct {
 	top *resource.Node
 	// fresh has the IDs of the resources that are new to this node.
 	fresh map[string]bool
-	// active says that the service is part of the running configuration. All its resources are checked then.
+	// active says that the service is part of the running configuration, and is checked to see whether this node is
+	// ready for a failover. All its resources are checked then, and not only the fresh ones.
 	active bool
 	// validations and examined are its checks, in the order of a start.
 	validations []executor.RunAgent
@@ -152,7 +154,7 @@ func (n Node) answerForServices(ctx context.Context, q Question) []api.Finding {
 			return !c.fresh[x.Resource]
 		})...)
 	}
-	if q.TakeOver {
+	if q.TakeOver { // An earlier question has asked for the checks.
 		return n.answerForUnits(ctx, claims, q)
 	}
 	found = append(found, n.answerForUnits(ctx, claims, q)...)
@@ -225,7 +227,9 @@ func (n Node) held(services []string) (held []string) {
 
 // checkNewResources checks the new resources of a service.
 func (n Node) checkNewResources(ctx context.Context, c candidate) (found []api.Finding) {
-	for _, x := range n.examine(ctx, c, func(_ check, run func() string) string { return run() }) {
+	alwaysRun := func(_ check, run func() string) string { return run() }
+	for _, x := range n.examine(ctx, c, alwaysRun) {
+		// An outcome without a fault names the file system on a device. The asking node compares those of all nodes.
 		f := api.Finding{Verdict: api.VerdictFileSystem, Text: x.resource.Resource.Value("device"), UUID: x.uuid}
 		if x.why != "" {
 			text := fmt.Sprintf("%s cannot start on %s: %s", x.resource.ID(), n.Name, x.why)
@@ -252,6 +256,8 @@ type outcome struct {
 // function that runs it. recall may return a remembered result instead. A result says why the resource could not
 // start, or is "".
 func (n Node) examine(ctx context.Context, c candidate, recall func(check, func() string) string) (found []outcome) {
+	// A resource gets at most one refusal. Masked ones have had a secret removed for the question, and so cannot be
+	// checked.
 	wanted := func(x *resource.Node) bool {
 		refused := slices.ContainsFunc(found, func(o outcome) bool { return o.resource.ID() == x.ID() && o.why != "" })
 		concerned := c.active || c.fresh[x.ID()]
@@ -382,6 +388,7 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 			}}
 		}
 	}
+	// The verdict step marks a finding that is not a fault, but a step of the takeover.
 	for _, remedy := range remedies {
 		found = append(found, api.Finding{Verdict: step, Text: n.stepText(remedy, q.TakeOver)})
 	}

@@ -25,14 +25,15 @@ import (
 // batchSize is how many services one question has. Our choice: the findings of all fit into one answer.
 const batchSize = 16
 
-// step is the verdict of something that a takeover does. Like api.VerdictFileSystem, it exists only between the nodes
-// of a preflight.
+// step is the verdict of a finding that is not a fault, but describes a step of the takeover: stopping or disabling a
+// unit. Like api.VerdictFileSystem, it exists only between the nodes of a preflight.
 const step severity.Level = "step"
 
 // Question is what the members are asked.
 type Question struct {
 	Services []Service `json:"services"`
-	// Comparison asks for inventories, and for nothing else.
+	// Comparison asks what each node has installed for some applications, to compare the nodes. A question with it
+	// asks for nothing else.
 	Comparison *Comparison `json:"comparison,omitempty"`
 	// Replaced are the full names of the services in force that the new file changes or removes.
 	Replaced []string `json:"replaced,omitempty"`
@@ -44,7 +45,7 @@ type Question struct {
 	GiveBack bool `json:"give_back,omitempty"`
 	// Version is the config_version that the steps are for.
 	Version int `json:"version,omitempty"`
-	// HealthChecks are trials as JSON. A question with them asks for nothing else.
+	// HealthChecks lists, as JSON, the health checks to try out. A question with them asks for nothing else.
 	HealthChecks []byte `json:"health_checks,omitempty"`
 }
 
@@ -69,9 +70,9 @@ type Change struct {
 	Rules    resource.Rules
 }
 
-// Run checks the services that the change adds or alters. With t.TakeOver, it then takes their units over, unless it
-// has found a problem. It does not read t.Config.
-func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.PreflightResult, error) {
+// Run checks the services that the change adds or alters. With req.TakeOver, it then takes their units over, unless it
+// has found a problem. It does not read req.Config.
+func (c Change) Run(ctx context.Context, req api.PreflightRequest, ask Ask) (api.PreflightResult, error) {
 	old, now := c.Old.Set(c.Rules.Clone()), c.New.Set(c.Rules.Clone())
 	var replaced []string
 	var services []Service
@@ -90,20 +91,22 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 	}
 	var takeOvers []Question
 	for batch := range slices.Chunk(services, batchSize) {
-		if r.hasProblem() && !t.Force {
+		if r.hasProblem() && !req.Force {
 			break
 		}
-		q := Question{Services: batch, Replaced: replaced, Version: c.New.Version, KeepEnabled: t.KeepEnabled}
+		q := Question{Services: batch, Replaced: replaced, Version: c.New.Version, KeepEnabled: req.KeepEnabled}
 		answers, err := ask(ctx, q)
 		if err != nil {
 			return api.PreflightResult{}, err
 		}
-		if r.add(q, answers) {
+		hasSteps := r.add(q, answers)
+		if hasSteps {
 			q.TakeOver = true
 			takeOvers = append(takeOvers, q)
 		}
 	}
-	if !t.TakeOver { // A takeover follows a preflight that has made these checks.
+	// A request for a takeover comes after one for a check of the same file, so it need not repeat these checks.
+	if !req.TakeOver {
 		r.findings = append(r.findings, c.checksOfOneNode(old, now)...)
 		if err := c.compareNodes(ctx, old, now, ask, &r); err != nil {
 			return api.PreflightResult{}, err
@@ -112,11 +115,11 @@ func (c Change) Run(ctx context.Context, t api.PreflightRequest, ask Ask) (api.P
 			return api.PreflightResult{}, err
 		}
 	}
-	result := r.result(t.Force)
+	result := r.result(req.Force)
 	if len(result.Problems) > 0 {
 		result.Steps = nil
 	}
-	if !t.TakeOver || len(result.Steps) == 0 {
+	if !req.TakeOver || len(result.Steps) == 0 {
 		return result, nil
 	}
 	return takeOver(ctx, takeOvers, ask, result)
@@ -148,7 +151,8 @@ func (c Change) unchanged(old, now *resource.Set, top *resource.Node) bool {
 	if before == nil || after == nil {
 		return false
 	}
-	// A node that is only being added to the cluster cannot be asked yet.
+	// Both are described with the nodes of c.Old. A node that the change adds cannot be asked yet, so it must not make
+	// the service count as changed.
 	a, b := describe(c.Old, old, before), describe(c.Old, now, after)
 	return a.XML == b.XML && slices.Equal(a.Nodes, b.Nodes)
 }
@@ -160,7 +164,8 @@ func describe(conf *config.Config, set *resource.Set, top *resource.Node) (s Ser
 		e := xmldoc.NewElement(n.Resource.Rule.Type)
 		for _, a := range n.Resource.Elem.Attrs {
 			e.SetAttr(a.Name, a.Value)
-			if config.EditableValue(e.Name, a.Name, a.Value) != a.Value {
+			hasSecret := config.EditableValue(e.Name, a.Name, a.Value) != a.Value
+			if hasSecret {
 				e.SetAttr(a.Name, config.RedactValue(e.Name, a.Name, a.Value))
 				s.Masked = append(s.Masked, n.ID())
 			}
@@ -181,7 +186,8 @@ func describe(conf *config.Config, set *resource.Set, top *resource.Node) (s Ser
 	return s
 }
 
-// possession returns what only one service can have of a resource, however it is spelled, or "".
+// possession returns the address, mount point, unit or volume group that a resource needs for its service alone, or
+// "". Different spellings of the same one give the same result.
 func possession(n *resource.Node) string {
 	switch r := n.Resource; r.Rule.Type {
 	case "ip":
@@ -215,12 +221,14 @@ func usersOf(set *resource.Set) map[string][]string {
 // conflicts returns what a service would share with another one.
 func conflicts(top *resource.Node, users map[string][]string) (found []api.Finding) {
 	top.All(func(n *resource.Node) {
-		// Services may share a group that a lock manager guards, if each has its own volume.
+		// Services may share a group that a lock manager guards, if each has its own volume. A resource that is
+		// referenced several times is shared on purpose.
 		if n.Resource.Value("lv_name") != "" || n.Resource.Refs > 1 {
 			return
 		}
 		what := possession(n)
-		if i := slices.IndexFunc(users[what], func(id string) bool { return id != top.ID() }); i >= 0 {
+		i := slices.IndexFunc(users[what], func(id string) bool { return id != top.ID() })
+		if i >= 0 {
 			found = append(found, api.Finding{
 				Verdict: severity.Problem, Text: fmt.Sprintf("%s already belongs to %s", what, users[what][i]),
 				Fix: "choose another for " + top.ID(),
@@ -277,7 +285,7 @@ func (r *report) add(q Question, answers map[string][]api.Finding) (steps bool) 
 // strict is the argument of result with which no problem is reduced to a warning.
 const strict = false
 
-// result makes one line of what several nodes say alike. Whatever is unknown counts as a problem. force turns all
+// result makes one line of what several nodes say alike. An unknown verdict counts as a problem. force turns all
 // problems into warnings.
 func (r *report) result(force bool) (out api.PreflightResult) {
 	// The name of the node is replaced by a placeholder, so that the same text from several nodes becomes one line. In

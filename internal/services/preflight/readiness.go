@@ -34,8 +34,9 @@ type Watch struct {
 	node Node
 	// services has those that were checked in the last round.
 	services map[string]*watched
-	tops     map[string]*resource.Node
-	// required are the claims of units that must be installed.
+	// tops has the root of each service's resource tree, by its ID.
+	tops map[string]*resource.Node
+	// required names the systemd units that must be installed, each with the services that use it.
 	required []rivals.Claim
 	// points are the mount points of all services.
 	points []string
@@ -51,8 +52,9 @@ type watched struct {
 	results map[check]result
 }
 
-// result is the outcome of a check. It counts until a time, and while the files have the same stamp.
+// result is the outcome of a check. It counts until a time, and while the files have the same stamp (see stampOf).
 type result struct {
+	// why says why the resource could not start, or is "" if the check has passed.
 	why   string
 	stamp string
 	until time.Time
@@ -73,8 +75,8 @@ func NewWatch(n Node) *Watch {
 	return w
 }
 
-// Check returns what this node lacks for some services. nodes are the names of all nodes. What cannot be found out is
-// not a shortfall.
+// Check runs one round of checks, and returns what this node lacks for some services (its shortfalls). nodes are the
+// names of all nodes. What cannot be found out is not a shortfall.
 func (w *Watch) Check(ctx context.Context, services, nodes []string) []api.Shortfall {
 	found := w.node.checkRoom()
 	programs := stampOf(w.node.Env.FS, agents.ProgramFolders()...)
@@ -103,7 +105,7 @@ func (w *Watch) candidate(top *resource.Node, nodes []string) candidate {
 			borrowed = append([]string{"/dev"}, w.points...)
 		}
 	}
-	c.prepare(nil, borrowed)
+	c.prepare(nil, borrowed) // No other services are being replaced, so nothing is held by them.
 	return c
 }
 
@@ -119,14 +121,7 @@ func (w *Watch) checkService(ctx context.Context, s *watched, programs string) [
 	defer stop()
 	done := make(chan []api.Shortfall, 1)
 	go func() {
-		found := w.checkHealthFile(s.top)
-		for _, x := range w.node.examine(ctx, s.candidate, func(k check, run func() string) string {
-			return w.recall(s, k, programs, run)
-		}) {
-			if x.why != "" {
-				found = append(found, api.Shortfall{Service: s.top.ID(), Resource: x.resource.ID(), Text: x.why})
-			}
-		}
+		found := w.findShortfalls(ctx, s, programs)
 		s.running.Store(false)
 		done <- found
 	}()
@@ -137,6 +132,19 @@ func (w *Watch) checkService(ctx context.Context, s *watched, programs string) [
 	case <-ctx.Done():
 	}
 	return nil
+}
+
+// findShortfalls runs the checks of a service, or reuses their results. programs is the stamp of the folders that hold
+// programs, so a result is dropped when a program is installed or removed.
+func (w *Watch) findShortfalls(ctx context.Context, s *watched, programs string) []api.Shortfall {
+	found := w.checkHealthFile(s.top)
+	recall := func(k check, run func() string) string { return w.recall(s, k, programs, run) }
+	for _, x := range w.node.examine(ctx, s.candidate, recall) {
+		if x.why != "" {
+			found = append(found, api.Shortfall{Service: s.top.ID(), Resource: x.resource.ID(), Text: x.why})
+		}
+	}
+	return found
 }
 
 // recall returns the last result of a check while that still counts, and otherwise runs the check.

@@ -36,15 +36,15 @@ const (
 var (
 	// diskFolders are where haobox and corosync keep what must outlive a boot.
 	diskFolders = []string{path.Dir(api.SettingsFile), corosyncFolder}
-	// stateFolders are all that they write to.
+	// stateFolders are all that they write to. The readiness check demands minRoom in each.
 	stateFolders = append([]string{api.SocketDir}, diskFolders...)
 )
 
 // StateCheck proves that this node can write the cluster's state. The zero value is ready. It is for one goroutine at
 // a time, and outlives a change of the configuration, because a write may.
 //
-// A program does the writing: a process cannot end while one of its threads waits for a disk, so the daemon could not
-// be restarted. A folder has one write at a time.
+// A child process does the writing. A process cannot end while one of its threads waits for a disk, so a daemon that
+// wrote by itself could not be restarted. A folder has one write at a time.
 type StateCheck struct {
 	writes map[string]*testWrite
 	// passed counts the checks in a row whose writes have all succeeded.
@@ -82,7 +82,7 @@ func (c *StateCheck) Check(
 	}
 	all.Wait()
 	for folder, w := range c.writes {
-		if w.waits == 0 {
+		if w.waits == 0 { // Its result has been taken.
 			delete(c.writes, folder)
 		}
 	}
@@ -123,7 +123,9 @@ func shareFileSystem(files platform.FS, folders []string) bool {
 	return len(devices) == 1
 }
 
-// await waits for the write for a moment, and returns its fault.
+// await waits for the write for up to writeWait, and returns its fault. A write that is still under way is a fault
+// only once it is older than limit, and has been waited for twice: a single wait may have ended because this node was
+// paused.
 func (w *testWrite) await(ctx context.Context, clock platform.Clock, folder string, limit time.Duration) string {
 	late, stop := clock.After(writeWait)
 	defer stop()
@@ -135,7 +137,7 @@ func (w *testWrite) await(ctx context.Context, clock platform.Clock, folder stri
 	case <-ctx.Done():
 	}
 	w.waits++
-	if w.waits < 2 || clock.Now().Sub(w.startedAt) < limit { // One wait may end because this node was paused.
+	if w.waits < 2 || clock.Now().Sub(w.startedAt) < limit {
 		return ""
 	}
 	return "the cluster's state cannot be written to " + folder + ": its disk does not answer"
@@ -153,12 +155,14 @@ dd if=/dev/zero of=.write-test bs=512 count=1 conv=fsync status=none; s=$?; rm -
 	res, err := env.Runner.Run(ctx, platform.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", script, "sh", env.FS.Path(folder)}, Stderr: &out,
 		Env: []string{"PATH=/usr/bin:/bin", "LC_ALL=C"},
-		// A kill stops the program first, and it would stay so if the daemon ended just then.
+		// Without a grace period, ending the program would begin with SIGSTOP. It would stay stopped if the daemon
+		// ended just then.
 		Grace: writeWait,
 	})
 	if err != nil || res.ExitCode != 1 { // That is how dd fails. The shell has other statuses.
 		return ""
 	}
-	why, _, _ := strings.Cut(out.String(), "\n")
-	return fmt.Sprintf("the cluster's state cannot be written to %s:%s", folder, why[strings.LastIndex(why, ":")+1:])
+	message, _, _ := strings.Cut(out.String(), "\n")
+	why := message[strings.LastIndex(message, ":")+1:] // Such as " No space left on device".
+	return fmt.Sprintf("the cluster's state cannot be written to %s:%s", folder, why)
 }

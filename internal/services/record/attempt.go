@@ -1,3 +1,6 @@
+// This file has the part of a service's record that plans its next steps. The methods only note intentions, and
+// package state acts on them.
+
 package record
 
 import (
@@ -41,10 +44,11 @@ type Attempt struct {
 	Tried []cluster.NodeID `cbor:"7,keyasint,omitempty"`
 	// Forced is the node that a person has made promotable for this attempt, or 0.
 	Forced cluster.NodeID `cbor:"8,keyasint,omitempty"`
-	// Rescored says that the promotion score of a node has risen since this attempt tried it; see noteRise.
+	// Rescored says that the promotion score of a node has risen since this attempt tried it. The promotion is then
+	// retried sooner. An agent gives that score to each instance of a replicated database.
 	Rescored bool `cbor:"9,keyasint,omitempty"`
-	// Revertible says that the present stop is the work of a health check, so that the owner keeps the service if it
-	// fails. Every stop sets it.
+	// Revertible says that a health check has caused the present stop. If the stop fails, the owner keeps the service.
+	// Every stop sets it.
 	Revertible bool `cbor:"10,keyasint,omitempty" since:"9"`
 }
 
@@ -56,9 +60,12 @@ func (r *Record) PlanRelocation(origin, target cluster.NodeID) {
 	r.Attempt = Attempt{Origin: origin, Target: target}
 }
 
-// PlanMoveForSubtrees prepares the move of a service that runs without some of its subtrees. The attempt leaves out
-// the nodes in tried. If a relocation is under way and its origin is not among them, the origin is an ordinary
-// candidate, and there is no other fallback. Otherwise the attempt falls back to the present owner.
+// PlanMoveForSubtrees prepares the move of a service that runs without some of its subtrees, which are groups of
+// resources that may fail independently. The attempt leaves out the nodes in tried, and normally falls back to the
+// present owner.
+//
+// The exception is a relocation that is under way, and whose origin is not in tried. That origin is then an ordinary
+// candidate, so the one fallback counts as used.
 func (r *Record) PlanMoveForSubtrees(tried []cluster.NodeID) {
 	r.Tried = tried
 	r.BackAtOrigin = r.Origin != 0 && !slices.Contains(tried, r.Origin)
@@ -99,7 +106,7 @@ func (r *Record) MoveLater(at int64) { r.MoveAt = at }
 // CancelMove undoes MoveLater.
 func (r *Record) CancelMove() { r.MoveAt = 0 }
 
-// DeferFailback remembers a preferred node that is not fit yet.
+// DeferFailback remembers a preferred node to which the service should move back (fail back) once that node is fit.
 func (r *Record) DeferFailback(id cluster.NodeID) { r.PendingFailback = id }
 
 // BeginFailback notes that the service no longer waits for a better node.

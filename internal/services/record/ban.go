@@ -19,23 +19,24 @@ import (
 // A service has held on a node if its checks still passed 20 s after its start there.
 
 const (
-	// firstBan is the length of the first ban, in seconds.
+	// firstBan is the length of the first ban in seconds, which is one hour.
 	firstBan = int64(api.FailureMemory / time.Second)
-	// maxDoublings limits a ban to 128 hours. Ours: a repaired node is used again within a week.
+	// maxDoublings limits a ban to 128 hours. Our choice: a repaired node is used again within a week.
 	maxDoublings = 7
 	// doublingVersion is the first version of the protocol in which bans double. All members must decide alike, so
 	// no ban doubles while one of them has an older version.
 	doublingVersion = 9
 )
 
-// Fencing notes that a node was fenced for a service, which has not proven itself there since.
+// Fencing notes that a node was fenced because of a service. The tag "since" names the version of the protocol that
+// has added a field.
 type Fencing struct {
 	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// At is when that last happened, in Unix seconds.
 	At int64 `cbor:"2,keyasint,omitempty"`
 	// Again says that it has happened before, so that the service was banned then.
 	Again bool `cbor:"3,keyasint,omitempty"`
-	// Doublings is how many bans came before that one, up to maxDoublings.
+	// Doublings is how often the length of the ban has doubled, up to maxDoublings.
 	Doublings uint8 `cbor:"4,keyasint,omitempty" since:"9"`
 	// Held says that the service has held there after the ban.
 	Held bool `cbor:"5,keyasint,omitempty" since:"9"`
@@ -44,6 +45,7 @@ type Fencing struct {
 // length returns for how many seconds the fencing counts, which is also the length of its ban.
 func (f Fencing) length() int64 { return firstBan << min(f.Doublings, maxDoublings) }
 
+// counts reports whether the fencing is so recent that another one would ban the service.
 func (f Fencing) counts(now int64) bool { return now-f.At < f.length() }
 
 // bans reports whether the fencing keeps the service from the node at a time in Unix seconds.
@@ -78,7 +80,8 @@ func (r *Record) NoteFencing(ev Event) time.Duration {
 	return time.Duration(next.length()) * time.Second
 }
 
-// heldAfterFencing notes that the service has held on its owner. A ban there is still remembered.
+// heldAfterFencing notes that the service has held on its owner. A single fencing there is forgotten. One that has led
+// to a ban is kept, because the node is still on probation.
 func (r *Record) heldAfterFencing(ev Event) {
 	i := slices.IndexFunc(r.Fencings, func(f Fencing) bool { return f.Node == r.Owner && f.Again })
 	if i < 0 || ev.Version < doublingVersion {
@@ -122,6 +125,6 @@ func (r *Record) BanEnd(id cluster.NodeID, now int64) (end int64) {
 	return end
 }
 
-// Pausing reports whether a stopped service is backing off until RetryAt. A RetryAt that only marks the end of a ban
-// is no back-off. now is in Unix seconds.
+// Pausing reports whether a stopped service is backing off until RetryAt, the time of its next try. A RetryAt that
+// only marks the end of a ban is not a back-off. now is in Unix seconds.
 func (r *Record) Pausing(now int64) bool { return r.RetryAt > now && r.RetryAt != r.BanEnd(0, now) }

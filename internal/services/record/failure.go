@@ -16,6 +16,10 @@ import (
 //   - A round tries each node once. A node that is given up is broken for the rest of the round. When no node is left,
 //     the service pauses, for longer after each round.
 //   - A suspect is a node where the service has failed and has not worked since. Only forecasts use that.
+//   - A service may run without some of its subtrees. Record.Lack describes those, and Lack.Retried says that one of
+//     them is to be started again.
+//   - A service is unproven while only a pass of its health check can show that it works. It is disrupted if it was
+//     stopped for a health check, and has not worked since.
 
 // RetryAfter is the longest that a service waits which no node could start, before it is tried again without any
 // other reason. Ours; rgmanager waits for the next change of members.
@@ -41,7 +45,8 @@ type FailureHistory struct {
 	Rounds uint8 `cbor:"3,keyasint,omitempty"`
 	// FailedOn has the nodes where it has failed since then.
 	FailedOn []NodeFailures `cbor:"4,keyasint,omitempty"`
-	// Fencings are the nodes that were fenced for the service. ClearFailures keeps them; see ban.go.
+	// Fencings are the nodes that were fenced for the service. Repeated fencing bans the service from a node.
+	// ClearFailures keeps them.
 	Fencings []Fencing `cbor:"5,keyasint,omitempty"`
 	// Suspects are the nodes where the service has failed to start, hold or serve, and has not worked since. Neither
 	// time nor a boot ends that. They affect no placement, but forecasts assume that a start there may fail.
@@ -121,7 +126,8 @@ func (r *Record) EndOutage(ev Event, stalled bool) {
 	}
 }
 
-// Trust takes a node out of Suspects, because the service has run there, or what it has lacked there is back.
+// Trust takes a node out of Suspects, because the service has run there, or what it has lacked there is back. Like
+// withNode, it never writes to the old array.
 func (f *FailureHistory) Trust(id cluster.NodeID) {
 	if i := slices.Index(f.Suspects, id); i >= 0 {
 		f.Suspects = slices.Concat(f.Suspects[:i], f.Suspects[i+1:])
@@ -226,7 +232,7 @@ func (f *FailureHistory) EndRound() {
 // CountFailure counts a failure on the owner.
 func (r *Record) CountFailure(ev Event) {
 	r.expireRemedies(ev.Now)
-	defer r.publish(ev, r.Service, r.Host())
+	defer r.publish(ev, r.Service, r.Host()) // The arguments are the values from before, to which publish compares.
 	if r.Failures == 0 || ev.Now-r.FailedAt >= int64(api.FailureMemory.Seconds()) {
 		r.Failures, r.FailingSince = 0, ev.Now
 	}
@@ -236,7 +242,8 @@ func (r *Record) CountFailure(ev Event) {
 	}
 }
 
-// CountFailedStart counts a start or a repair that has left so many critical resources stopped.
+// CountFailedStart counts a start or a repair that has left size critical resources stopped. Unless that is 0, the
+// owner is given up for this round.
 func (r *Record) CountFailedStart(ev Event, size uint16) {
 	r.CountFailure(ev)
 	x := r.On(r.Owner)
@@ -246,7 +253,7 @@ func (r *Record) CountFailedStart(ev Event, size uint16) {
 	}
 }
 
-// CountFailedCheck counts a failed check of the resource culprit, which concerns so many critical resources. Each
+// CountFailedCheck counts a failed check of the resource culprit, which concerns size critical resources. Each
 // resource has its own streak: three servers that die once each are no reason to leave a node.
 func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 	r.CountFailure(ev)
@@ -254,6 +261,7 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 	if size == 0 {
 		return // A failure without critical resources never moves the service, so it has no streak.
 	}
+	// Drop the oldest entry if the list is full.
 	x.Resources = append(x.Resources[max(0, len(x.Resources)+1-maxFailedResources):], culprit)
 	x.Size, x.Streak = size, uint8(r.FailuresOf(r.Owner, culprit))
 	x.Lapsed = x.Lapsed || x.Streak > 1
@@ -297,7 +305,8 @@ func (r *Record) ExpireRestarts(until int64) {
 // ForgetRestarts begins the count for max_restarts again.
 func (r *Record) ForgetRestarts() { r.RestartTimes = nil }
 
-// AwaitsProof reports whether the owner has to say when the service has held.
+// AwaitsProof reports whether the owner has to say when the service has held. That is so if MarkHeld would have
+// something to clear: a streak, earlier failures, a fencing of the owner, or a disruption.
 func (r *Record) AwaitsProof() bool {
 	if r.Lack.Retried {
 		return r.StreakOn(r.Owner) > 0
@@ -324,12 +333,12 @@ func (f *FailureHistory) unlikelyToHold(id cluster.NodeID) bool {
 // pause does not count, because status shows it as a wait.
 func (r *Record) Repeats() bool {
 	switch {
-	case r.Owner == 0 && r.Task == NoTask:
+	case r.Owner == 0 && r.Task == NoTask: // It runs nowhere, and may be pausing between two rounds.
 		return r.Rounds > 1 && r.State == api.ServiceStopped && r.RetryAt != 0
 	case r.unlikelyToHold(r.Owner):
 		return true
-	case r.State == api.ServiceStarted:
+	case r.State == api.ServiceStarted: // It runs, but subtrees may be pausing between two rounds.
 		return r.Rounds > 1 && r.Lack.Retried
 	}
-	return r.Rounds > 0
+	return r.Rounds > 0 // It is being tried again after a pause.
 }

@@ -16,6 +16,11 @@ import (
 //   - A service without a configured check is judged by its listening ports and by its page, which is the front page
 //     of a web server among them.
 //   - A remedy is a restart in place, or a move to another node. A recovery tries each remedy once.
+//   - A suspect is a node that may be to blame for the failures of the service. r.suspect makes the owner one, and
+//     r.blame also counts a failure against it.
+//   - An Event has the time (Now) and the protocol version of the replicated message that is being applied.
+//
+// "defer r.publish(ev, r.Service, r.Host())" takes the values from before a method, and reports any change afterwards.
 
 // backOffVersion is the first version of the protocol that has the back-off between recoveries, SlowStart and
 // Disrupted. All members must decide alike, so those fields stay zero while one of them has an older version.
@@ -34,7 +39,7 @@ type HealthCheck struct {
 	Peers []PeerReport `cbor:"4,keyasint,omitempty"`
 	// StartedAt is when the resources were started, in Unix seconds. It is 0 once the service has passed.
 	StartedAt int64 `cbor:"5,keyasint,omitempty"`
-	// StartSeconds is how long the last start took to pass, of those that SlowStart does not describe.
+	// StartSeconds is how long the last normal start took to pass. An abnormal one goes into SlowStart instead.
 	StartSeconds uint32 `cbor:"6,keyasint,omitempty"`
 	// Changed says that the check or the resources were changed while the service ran, and that it has not passed
 	// since. A failure then calls for a rollback, not for a recovery.
@@ -75,7 +80,7 @@ type UnprovenStart struct {
 	Origin cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// MigratedFrom takes the place of Origin after a migration.
 	MigratedFrom cluster.NodeID `cbor:"5,keyasint,omitempty"`
-	// Result and Reason are the reply that Record.Serving gets if it passes.
+	// Result and Reason are the reply that the waiting request (Record.Serving) gets if the check passes.
 	Result api.Result `cbor:"3,keyasint,omitempty"`
 	Reason string     `cbor:"4,keyasint,omitempty"`
 }
@@ -89,7 +94,8 @@ type HealthRecovery struct {
 	Tried []cluster.NodeID `cbor:"2,keyasint,omitempty"`
 	// ExhaustedAt is when no remedy was left, in Unix seconds, or 0.
 	ExhaustedAt int64 `cbor:"4,keyasint,omitempty"`
-	// ReviewAt is when a remedy is looked for again, or when the last one has held, in Unix seconds, or 0.
+	// ReviewAt is when the recovery is looked at again, in Unix seconds, or 0. Then either another remedy is sought,
+	// or the last one counts as having worked.
 	ReviewAt int64 `cbor:"6,keyasint,omitempty"`
 	// Count says how many recoveries have begun. It returns to 0 after api.FailureMemory without a failure.
 	Count uint8 `cbor:"8,keyasint,omitempty" since:"9"`
@@ -179,7 +185,7 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 	}
 	if report.State != api.HealthPassing {
 		failed := report.State == api.HealthFailing && !report.Inconclusive
-		atFault := report.Rejected || failed
+		atFault := report.Rejected || failed // Rejected means that the application answers, but wrongly.
 		// The node becomes a suspect now, because an administrator or a rolling update may move the service away
 		// before a failure is counted.
 		if h.yetToServe() && atFault {
@@ -215,7 +221,8 @@ func (r *Record) notePass(ev Event) {
 	h.Recovery.Active, h.Disrupted = false, false
 }
 
-// startHasStalled reports whether the first pass, at a time in Unix seconds, has taken much longer than the last time.
+// startHasStalled reports whether the first pass, at a time in Unix seconds, has taken more than twice as long as
+// after the last normal start.
 func (h *HealthCheck) startHasStalled(now int64) bool {
 	const margin = 2 // The times are whole seconds.
 	return h.StartedAt != 0 && now-h.StartedAt > 2*int64(h.StartSeconds)+margin
@@ -263,7 +270,7 @@ func (r *Record) CountFailedHealthCheck(ev Event) {
 // BeginHealthRecovery counts a recovery, and ends the back-off.
 func (r *Record) BeginHealthRecovery() {
 	x := &r.HealthCheck.Recovery
-	x.Count, x.BackOffUntil = min(x.Count, math.MaxUint8-1)+1, 0
+	x.Count, x.BackOffUntil = min(x.Count, math.MaxUint8-1)+1, 0 // Count must not wrap around.
 }
 
 // ForgetRemedies makes every remedy available again. The back-off stays.
@@ -310,7 +317,8 @@ func (r *Record) ExhaustRemedies(ev Event) {
 	}
 }
 
-// Disrupt notes that the stop which has just begun is the work of a health check. If it fails, it is reverted.
+// Disrupt notes that a health check has caused the stop which has just begun. If that stop fails, the owner keeps the
+// service and starts it again (RevertStop).
 func (r *Record) Disrupt(ev Event) {
 	if ev.Version >= backOffVersion {
 		r.HealthCheck.Disrupted, r.Revertible = true, true
@@ -320,14 +328,16 @@ func (r *Record) Disrupt(ev Event) {
 // EndDisruption notes that the service has a fault for which no health check is to blame.
 func (r *Record) EndDisruption() { r.HealthCheck.Disrupted, r.HealthCheck.StopRetryAt = false, 0 }
 
-// RevertStop has the owner start again what a stop has ended before it failed. retryAt is the new StopRetryAt.
+// RevertStop undoes a stop that has failed halfway: the owner starts the stopped resources again. retryAt is the new
+// StopRetryAt.
 func (r *Record) RevertStop(ev Event, retryAt int64) {
 	r.EndAttempt()
 	r.BeginStart(ev, r.owner())
 	r.HealthCheck.StopRetryAt = retryAt
 }
 
-// KeepAfterFailedRevert leaves a service with its owner that can be neither stopped nor started there.
+// KeepAfterFailedRevert handles a service that can be neither stopped nor started on its owner. It stays there and
+// counts as started. Lapsed records that a start on that node has not held.
 func (r *Record) KeepAfterFailedRevert(ev Event) {
 	r.CountFailedStart(ev, WholeService)
 	r.On(r.Owner).Lapsed = true
@@ -337,7 +347,7 @@ func (r *Record) KeepAfterFailedRevert(ev Event) {
 // AllowStop ends the wait for HealthCheck.StopRetryAt.
 func (r *Record) AllowStop() { r.HealthCheck.StopRetryAt = 0 }
 
-// ReviewHealthLater has a remedy looked for again at a time in Unix seconds.
+// ReviewHealthLater schedules the next look at the recovery, at a time in Unix seconds.
 func (r *Record) ReviewHealthLater(at int64) { r.HealthCheck.Recovery.ReviewAt = at }
 
 // UnhealthyOn reports whether the health check has lately failed on a node. now is in Unix seconds.

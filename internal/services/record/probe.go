@@ -10,6 +10,9 @@ import (
 // machine is probed for before its start, because it may have been migrated by hand. And any service is probed for
 // after a freeze or maintenance mode, and its record is then corrected; that is a refresh. A preview is a refresh
 // during maintenance mode whose answers correct nothing.
+//
+// A Record is the replicated state of one service, and its task is the one piece of work that the service needs next.
+// The Event that many methods take describes the message that causes the change.
 
 // ProbeResult is what a node has found of a service. It is ReportMsg.Code of the answer to a refresh.
 type ProbeResult uint8
@@ -21,7 +24,7 @@ const (
 	SeenNothing                        // no resource runs
 	SeenFault                          // no resource is known to run, but a check has failed
 	SeenPart                           // some resources run
-	SeenPromoted                       // the same, and each <promote> is among them
+	SeenPromoted                       // some resources run, and each <promote> is among them
 	SeenWhole                          // all resources run
 	SeenStopped                        // the node was told to stop what it had found, and has done so
 	SeenUnstoppable                    // that stop has failed
@@ -34,17 +37,17 @@ type RefreshPhase uint8
 const (
 	NoRefresh        RefreshPhase = iota
 	RefreshDue                    // it begins when the service has no task, and no owner that is lost
-	RefreshProbing                // Record.PendingProbes probe, or it waits for the probes of related services
-	RefreshClearing               // Record.PendingProbes stop what they should not run
+	RefreshProbing                // it waits for Record.PendingProbes to answer, or for related services
+	RefreshClearing               // it waits for Record.PendingProbes to stop what they should not run
 	RefreshUndecided              // the answers allow no safe decision, so the nodes are asked again later
 )
 
 // RefreshState is the part of a Record that its refresh uses.
 type RefreshState struct {
 	Phase RefreshPhase `cbor:"1,keyasint,omitempty"`
-	// Doubt says why the last refresh has left the record as it was, or is "". Nothing is decided on it.
+	// Doubt says why the last refresh has left the record as it was, or is "". No decision depends on it.
 	Doubt string `cbor:"2,keyasint,omitempty"`
-	// Preview says that the answers are only kept.
+	// Preview says that the answers are only stored, and do not correct the record.
 	Preview bool `cbor:"3,keyasint,omitempty"`
 	// RetryAt is when RefreshUndecided ends, in Unix seconds.
 	RetryAt int64 `cbor:"4,keyasint,omitempty"`
@@ -74,7 +77,7 @@ func (x *RefreshState) Unasked(id cluster.NodeID) bool {
 	return !slices.ContainsFunc(x.Seen, func(y NodeResult) bool { return y.Node == id })
 }
 
-// Where returns the nodes whose answers are from least to most, sorted.
+// Where returns the nodes whose answers lie between the results least and most, inclusive. They are sorted by id.
 func (x *RefreshState) Where(least, most ProbeResult) (ids []cluster.NodeID) {
 	for _, y := range x.Seen {
 		if least <= y.What && y.What <= most {
@@ -87,7 +90,7 @@ func (x *RefreshState) Where(least, most ProbeResult) (ids []cluster.NodeID) {
 
 // BeginProbes asks some nodes whether they run the service. next is the node that starts it if none does, or 0.
 func (r *Record) BeginProbes(ev Event, ids []cluster.NodeID, next cluster.NodeID) {
-	defer r.publish(ev, r.Service, r.Host())
+	defer r.publish(ev, r.Service, r.Host()) // The arguments are the old values, with which publish compares.
 	r.PendingProbes, r.StartAfterProbes = slices.Sorted(slices.Values(ids)), next
 	r.assign(ev, TaskProbe)
 }
@@ -100,7 +103,7 @@ func (r *Record) DropProbes(done func(cluster.NodeID) bool) {
 // MarkProbed notes that no probe has found the virtual machine, so that the next start needs none.
 func (r *Record) MarkProbed() { r.Probed = true }
 
-// ExpireProbes notes that those answers have been used, or are too old.
+// ExpireProbes undoes MarkProbed, because the answers have been used or are too old.
 func (r *Record) ExpireProbes() { r.Probed = false }
 
 // RequestRefresh makes a refresh due, and discards earlier answers. With preview, the new answers are only kept, and

@@ -17,20 +17,21 @@ type Reevaluation struct {
 	// Changed says that the configuration has changed the service, or has given it a node. Its next start waits for
 	// the members, so that its node does not depend on which of them is the first.
 	Changed bool `cbor:"1,keyasint,omitempty"`
-	// Failback says that another node may have become better: its placement rules have changed, or a node was passed
-	// over only because it lacked the configuration.
+	// Failback says that another node may have become better: the service's placement rules have changed, or a node
+	// was skipped only because it lacked the configuration.
 	Failback bool `cbor:"2,keyasint,omitempty"`
 	// Missed says that a start or a move was considered while a member lacked the configuration.
 	Missed bool `cbor:"3,keyasint,omitempty"`
 }
 
-// Preference is how well a node meets the conditions of prefer, as in scheduler.Rating.
+// Preference says how well a node meets the conditions in a service's attribute prefer.
 type Preference struct {
 	Node   cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	Rating uint32         `cbor:"2,keyasint,omitempty"`
 }
 
-// NoteListed notes whether a new configuration has the service.
+// NoteListed notes whether a new configuration has the service. If not, the record stays only while the service may
+// still be running.
 func (r *Record) NoteListed(listed bool) { r.Removed = !listed }
 
 // Reconfigure notes that a new configuration concerns the service. newRules says that its placement rules have
@@ -38,7 +39,7 @@ func (r *Record) NoteListed(listed bool) { r.Removed = !listed }
 // retryAt, in Unix seconds.
 func (r *Record) Reconfigure(retryAt int64, newRules bool) {
 	r.Reevaluate.Changed, r.NewRules = true, newRules
-	if newRules {
+	if newRules { // The new rules choose the node, even if an earlier change has stopped the service.
 		r.KeepsNode = false
 	}
 	if r.State == api.ServiceStopped {
@@ -47,10 +48,18 @@ func (r *Record) Reconfigure(retryAt int64, newRules bool) {
 	}
 }
 
-// NoteStopForChange notes that the service stops, or has stopped, only so that it gets its new configuration.
-func (r *Record) NoteStopForChange(ev Event) { r.KeepsNode = ev.Version >= 9 && !r.NewRules }
+// keepsNodeSince is the first version of the members' protocol that has Record.KeepsNode. While they use an older one,
+// the field must stay false, so that all of them make the same decisions.
+const keepsNodeSince = 9
+
+// NoteStopForChange notes that the service stops, or has stopped, only so that it gets its new configuration. It then
+// starts on the same node again (KeepsNode), unless that configuration has changed its placement rules (NewRules).
+func (r *Record) NoteStopForChange(ev Event) {
+	r.KeepsNode = ev.Version >= keepsNodeSince && !r.NewRules
+}
 
 // ReconsiderFailback has the service move to a better node, if there is one when the members have the configuration.
+// That includes the nodes that PassOver has ruled out.
 func (r *Record) ReconsiderFailback() { r.Reevaluate.Failback, r.PassedOver = true, nil }
 
 // NoteMissed has a start or a move considered again when a member has loaded the configuration.
@@ -66,7 +75,7 @@ func (r *Record) EndReevaluation() (due Reevaluation) {
 // failure has put it where it is.
 func (r *Record) PassOver(all []Preference) { r.PassedOver = all }
 
-// IsPassedOver reports whether PassedOver has a node.
+// IsPassedOver reports whether PassOver has ruled out a move to this node.
 func (r *Record) IsPassedOver(id cluster.NodeID) bool {
 	return slices.ContainsFunc(r.PassedOver, func(x Preference) bool { return x.Node == id })
 }

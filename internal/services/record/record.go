@@ -3,6 +3,10 @@
 //
 // The fields are exported for readers and for the codec. TestWriters fails if any other package writes one, and
 // Record.Check lists the invariants. So no decision can leave a record in a state that no transition leads to.
+//
+// A clone is a service that runs on several nodes at once, and an instance is its part on one node. The policy is the
+// replicated part of cluster.conf. A lenient request is one from clusvcadm, which keeps the laxer rules of rgmanager
+// 3.2. The tag "since" names the first version of the protocol that has a field.
 package record
 
 import (
@@ -79,7 +83,8 @@ type Record struct {
 	Attempt          `cbor:"2,keyasint,omitempty"`
 	Appointment      `cbor:"3,keyasint,omitempty"`
 	ReplicationState `cbor:"4,keyasint,omitempty"`
-	// Data and LastCheck are those of a started instance with a synchronous resource.
+	// Data and LastCheck are set only for a started instance that replicates its data synchronously, such as a
+	// database.
 	Data           PositionReport `cbor:"5,keyasint,omitempty"`
 	LastCheck      `cbor:"6,keyasint,omitempty"`
 	FailureHistory `cbor:"7,keyasint,omitempty"`
@@ -124,10 +129,11 @@ type Record struct {
 	// PendingFailback is a node that the failover domain prefers, and whose conditions or data were not ready when it
 	// came. A start clears it.
 	PendingFailback cluster.NodeID `cbor:"21,keyasint,omitempty"`
-	// PassedOver are the nodes that its conditions preferred when a person or a failure put it elsewhere. It does not
-	// move there until those conditions change. A start clears it.
+	// PassedOver are the nodes that the service's placement conditions preferred when a person or a failure put it
+	// elsewhere. It does not move there until those conditions change. A start clears it.
 	PassedOver []Preference `cbor:"45,keyasint,omitempty" since:"9"`
-	// Reevaluate is zero once all members have the configuration and the service has no task. A start clears it.
+	// Reevaluate says that the placement of the service is to be looked at again. It is zero once all members have the
+	// configuration and the service has no task. A start clears it.
 	Reevaluate Reevaluation `cbor:"46,keyasint,omitempty" since:"9"`
 	// NewRules says that the last configuration that concerned the service has changed its placement rules.
 	NewRules bool `cbor:"47,keyasint,omitempty" since:"9"`
@@ -137,7 +143,7 @@ type Record struct {
 	// StoppedByHand says that a person has stopped the service. Changes of other services do not start it.
 	StoppedByHand bool `cbor:"22,keyasint,omitempty"`
 	// Displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
-	// Only central processing sets it.
+	// It is set only if event scripts make the decisions (central processing).
 	Displacing bool `cbor:"23,keyasint,omitempty"`
 	// RestartTimes are the restarts that count against max_restarts, in Unix seconds, oldest first. It stays empty
 	// without that limit, and is cleared when the service is disabled or its recovery policy relocates it.
@@ -163,7 +169,7 @@ type Record struct {
 	// Queue holds the requests that came during a task, oldest first.
 	Queue []Pending `cbor:"31,keyasint,omitempty"`
 
-	// HealthCheck says whether the service serves.
+	// HealthCheck is what the cluster knows of the check that asks the application itself.
 	HealthCheck HealthCheck `cbor:"40,keyasint,omitempty"`
 
 	// FailedAttempts exists only in state.TestVersion. In every other version it is 0.
@@ -209,6 +215,9 @@ func (r *Record) DueAt() int64 {
 	return due
 }
 
+// retryDueAt returns the next of Refresh.RetryAt, RetryAt and MoveAt that applies, or 0. An undecided refresh comes
+// first, and any other task suspends the timers. A started service may wait both for a retry of its missing subtrees
+// and for a move, and then the earlier time counts.
 func (r *Record) retryDueAt() int64 {
 	retriesSubtrees := r.Lack.Retried && r.RetryAt != 0
 	retryIsFirst := r.MoveAt == 0 || r.RetryAt < r.MoveAt

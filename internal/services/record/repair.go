@@ -23,7 +23,7 @@ const (
 // BeginRepair tells the owner of a started service to repair subtrees.
 func (r *Record) BeginRepair(ev Event, what Repair) {
 	r.Repair, r.RetryAt = what, 0
-	r.assign(ev, TaskConvalesce)
+	r.assign(ev, TaskConvalesce) // "Convalesce" is rgmanager's word for a repair.
 }
 
 // MarkRepaired notes that the owner has put a failed check right by itself. The new epoch acknowledges its report.
@@ -38,6 +38,7 @@ func (r *Record) AcknowledgeFailure() { r.Epoch++ }
 // NoteLack notes which subtrees a started service runs without, which may be none. If some are to be retried, it
 // schedules that after a pause that grows each time.
 func (r *Record) NoteLack(ev Event, lack resource.Lack) {
+	// The arguments are evaluated now, so publish compares the record with what it was before, and reports any change.
 	defer r.publish(ev, r.Service, r.Host())
 	r.Lack = lack
 	r.setFlag(api.FlagPartial, lack.Subtrees != "")
@@ -46,6 +47,7 @@ func (r *Record) NoteLack(ev Event, lack resource.Lack) {
 		r.RetryAt = ev.Now + r.Pause()
 		return
 	}
+	// Nothing is left to retry, so the owner no longer counts as a node to avoid. On returns its failures, if any.
 	r.RetryAt, r.FailureReason = 0, ""
 	if x := r.On(r.Owner); x != nil {
 		x.Broken = false

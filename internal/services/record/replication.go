@@ -10,14 +10,16 @@ import (
 // This file keeps what is known about a replicated database. Two kinds of record take part: each node has one for its
 // instance, and the service that promotes an instance (the role) has a ReplicationState.
 //
-// The pair (state.Pair) names the primary and its synchronous standby, and a counter orders the pairs. The right of a
-// standby is that to be promoted without an administrator. To resign is to give up that right, after which the primary
-// may commit without the standby. A follower is any standby that streams from the primary.
+// The pair (state.Pair) names the primary and its synchronous standby, and a counter orders the pairs. A standby
+// "has the right" if it may be promoted without an administrator. To resign is to give up that right, after which the
+// primary may commit without the standby. A follower is any standby that streams from the primary. The owner is the
+// node that runs the role. A stall is a time in which writes to an instance's disk do not complete.
 
 // SyncState says what the standby of a pair may do.
 type SyncState uint8
 
-// The states of a standby. It goes through them in the order Synced, Unsynced, Revoked, Resigned, and may skip some.
+// These are the states of a standby. It goes through them in the order Synced, Unsynced, Revoked, Resigned, and may
+// skip some. That is not the order of their values.
 const (
 	// Unsynced has no right, but may not know that yet.
 	Unsynced SyncState = iota
@@ -34,9 +36,9 @@ type ReplicationState struct {
 	// Sync is the state of the standby in the pair whose counter is SyncCounter. That of any other pair is Unsynced.
 	Sync        SyncState `cbor:"1,keyasint,omitempty"`
 	SyncCounter int64     `cbor:"2,keyasint,omitempty"`
-	// Confirmed is the node that the running cluster has seen get the service as the primary of the pair. It is 0 or
-	// an earlier primary if the pair is only known from a disk. Continuous is the same node for as long as its
-	// instance keeps running, so that its data cannot have been replaced.
+	// Confirmed is the primary of the pair, if the running cluster has itself seen that node get the service. If the
+	// pair is only known from a disk, Confirmed is 0 or an earlier primary. Continuous is the same node for as long as
+	// its instance keeps running, so that its data cannot have been replaced, and 0 afterwards.
 	Confirmed  cluster.NodeID `cbor:"3,keyasint,omitempty"`
 	Continuous cluster.NodeID `cbor:"4,keyasint,omitempty"`
 	// LentTo is a node other than the primary that has been given the service since. It may have saved a newer pair
@@ -149,7 +151,8 @@ func (r *Record) NoteFollowers(all []resource.Follower, lagging []string) {
 	r.Followers, r.Lagging = all, lagging
 }
 
-// NotePosition keeps what the node of an instance has read from its data. The zero value has it read again.
+// NotePosition keeps what the node of an instance has read from its data. With the zero value, that node reads the
+// position again.
 func (r *Record) NotePosition(p PositionReport) { r.Data = p }
 
 // NoteHealth keeps the result of an instance's check. stall is the number of the primary's stall during which the

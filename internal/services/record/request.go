@@ -15,10 +15,11 @@ type Request interface {
 
 // Requester says where the reply to a request goes. It is zero for the orders of event scripts.
 type Requester struct {
+	// Member is the rgmanager that has sent the request to the group.
 	cluster.Member `cbor:"1,keyasint,omitempty"`
-	// ID is RequestMsg.ID.
+	// ID is repeated in the reply, so that the member finds the waiting client. It is 0 if no client waits.
 	ID uint64 `cbor:"2,keyasint,omitempty"`
-	// By is RequestMsg.By.
+	// By says who has asked, for the history. It may be empty.
 	By string `cbor:"3,keyasint,omitempty"`
 }
 
@@ -28,13 +29,13 @@ type Pending struct {
 	Request Request   `cbor:"2,keyasint,omitempty"`
 }
 
-// Serve notes the request that gets its reply when the work that begins now has ended.
+// Serve makes q the request that the service is working on. It gets its reply when that work has ended.
 func (r *Record) Serve(from Requester, q Request) { r.Serving = Pending{from, q} }
 
 // EndServing notes that the request has got its reply.
 func (r *Record) EndServing() { r.Serving = Pending{} }
 
-// Enqueue makes a request wait for the present task.
+// Enqueue makes a request wait until the service's present task, such as a start or a stop, has ended.
 func (r *Record) Enqueue(q Pending) { r.Queue = append(r.Queue, q) }
 
 // Dequeue removes the oldest request from the queue, and reports whether there was one.

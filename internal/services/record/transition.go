@@ -12,7 +12,10 @@ import (
 // owner a task, and those named Mark take its result. Most start with "defer r.publish(ev, r.Service, r.Host())". Go
 // evaluates those arguments at once, so publish gets the values from before the transition.
 //
-// A successor is a node that was appointed in advance to start the service when its owner is proven off.
+// The owner is the one node that may run the service. A successor is a node that was appointed in advance to start the
+// service when its owner is proven off. A probe asks a node whether the service is running there, and a refresh probes
+// all nodes. LocationKnown says that the service runs nowhere but where the record says. StopFailedOn is a node on
+// which a stop has failed, so that the service may still be running there.
 
 // Event describes the message that causes a transition.
 type Event struct {
@@ -34,16 +37,17 @@ func New(name string) *Record {
 // nobody is the owner of a service that has none.
 var nobody cluster.Member
 
-// become is the only function that assigns the state and the owner.
+// become is the only function that assigns the state and the owner. It also drops what was true only of the old ones.
 func (r *Record) become(state api.ServiceState, owner cluster.Member) {
 	if owner.Node != r.Owner {
 		r.LastOwner = cmp.Or(r.Owner, r.LastOwner)
 		r.setFlag(api.FlagPartial, false)
 	}
+	// Discard the results of the health check, and stop waiting for its first pass.
 	r.nextSeries()
 	r.EndUnprovenStart()
 	if owner.Node != r.Owner || !state.Running() {
-		r.AllowStop()
+		r.AllowStop() // This ends the pause that follows a stop after which the owner has kept the service.
 	}
 	r.State, r.Owner, r.OwnerInstance = state, owner.Node, owner.Instance
 	r.StopOverridden = r.StopOverridden && state == api.ServiceStopped
@@ -53,6 +57,7 @@ func (r *Record) owner() cluster.Member {
 	return cluster.Member{Node: r.Owner, Instance: r.OwnerInstance}
 }
 
+// setFlag sets or clears a flag. Lack says what a partial service runs without, so it is cleared with FlagPartial.
 func (r *Record) setFlag(flag api.ServiceFlags, on bool) {
 	r.Flags &^= flag
 	if on {
@@ -105,11 +110,12 @@ func (r *Record) start(ev Event, on cluster.Member) bool {
 	if !r.MayStart() {
 		return false
 	}
-	r.Restarts++
+	r.Restarts++ // It counts only the starts in a row that follow a failure.
 	if r.State != api.ServiceRecovering {
 		r.Restarts = 0
 	}
 	r.become(api.ServiceStarting, on)
+	// The start supersedes all that was planned or remembered for the last placement.
 	r.StopFailedOn, r.StoppedByHand = 0, false
 	r.RetryAt, r.MoveAt, r.PendingFailback = 0, 0, 0
 	r.Followers = nil
@@ -168,13 +174,14 @@ func (r *Record) BeginMigration(ev Event, target cluster.NodeID) {
 func (r *Record) MarkMigrated(ev Event, target cluster.Member) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceStarted, target)
-	r.Epoch++
+	r.Epoch++ // Late reports of the old owner no longer count.
 }
 
 // BeginStop tells the owner to stop a service that has not failed. next says what follows.
 func (r *Record) BeginStop(ev Event, next AfterStop) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceStopping, r.owner())
+	// A service that is stopped to be removed does not stay frozen.
 	r.setFlag(api.FlagFrozen, r.Frozen() && next != AfterStopRemove)
 	r.AfterStop, r.Revertible = next, false
 	r.assign(ev, TaskStop)
@@ -188,7 +195,7 @@ func (r *Record) BeginRecovery(ev Event, next AfterStop, policy string) {
 	r.assign(ev, TaskStop)
 }
 
-// ResumeStop gives the present stop to a new process of the owner.
+// ResumeStop gives the present stop to a new process of the owner. Users see no change, so it publishes nothing.
 func (r *Record) ResumeStop(ev Event, owner cluster.Member) {
 	r.become(r.State, owner)
 	r.assign(ev, TaskStop)
@@ -208,8 +215,8 @@ func (r *Record) MarkStopped(ev Event) {
 	if r.AfterStop == AfterStopDisable || r.AfterStop == AfterStopStay {
 		r.HealthCheck.Recovery, r.HealthCheck.Disrupted = HealthRecovery{}, false
 	}
-	// The owner of a database sends the pair (primary and standby) that it has saved before it reports its stop. So it
-	// no longer knows a pair that the others do not.
+	// LentTo is a node that may know a newer primary and standby of a database than the others do. The owner sends
+	// those before it reports its stop, so that no longer applies to it.
 	if r.LentTo == r.Owner {
 		r.LentTo = 0
 	}
@@ -238,6 +245,7 @@ func (r *Record) DoubtLocation() { r.LocationKnown = r.LocationKnown && r.Owner 
 // MarkFailed notes that the service could not be stopped on a node. If a person has asked to repeat that stop, the
 // service is disabled, and otherwise it is failed. Either way it may not start.
 func (r *Record) MarkFailed(ev Event, on cluster.NodeID, repeated bool) {
+	// EndTask publishes its own change, so it must come before the old values are taken for the deferred call.
 	r.EndTask(ev)
 	defer r.publish(ev, r.Service, r.Host())
 	end := api.ServiceFailed

@@ -24,9 +24,9 @@ import (
 	units "github.com/haobox/haobox/platform/systemd"
 )
 
-// AgentMachine returns this machine, as this process may act on it, and what releases
-// it. All agents share one connection to the interfaces; with watch, for a
-// process that stays, it lists them again only after a change.
+// AgentMachine returns the real implementation of everything that agents do to the machine. All agents share one
+// connection to the kernel's network interfaces, which done closes. watch is for a long-running process: the
+// connection then caches the list of interfaces until the kernel reports a change.
 func AgentMachine(watch bool) (m agents.Machine, done func()) {
 	l := links{watch: watch}
 	return agents.Machine{
@@ -48,7 +48,7 @@ func OpenIPVS() (agents.IPVS, error) {
 	return table, nil
 }
 
-// ping asks the first address of a host. It starts no program to find that.
+// ping pings an address, or the first address of a host name. It resolves the name in this process.
 func ping(ctx context.Context, name string) error {
 	at, err := netip.ParseAddr(name)
 	if err != nil {
@@ -56,7 +56,7 @@ func ping(ctx context.Context, name string) error {
 		if err != nil {
 			return err
 		}
-		at = all[0]
+		at = all[0] // A lookup that succeeds returns at least one address.
 	}
 	return probe.Client{}.Ping(ctx, at)
 }
@@ -67,7 +67,7 @@ func isLocalHost(ctx context.Context, env platform.Env, name string) bool {
 	return slices.ContainsFunc(found, func(a netip.Addr) bool { return slices.Contains(host.Local(), a.Unmap()) })
 }
 
-// links are the network interfaces, opened by the first who needs them.
+// links is the shared connection to the network interfaces. It is opened on first use.
 type links struct {
 	watch bool
 	mu    sync.Mutex

@@ -19,10 +19,11 @@ import (
 // shortest limit that our agents put on an answer.
 const slowFailure = time.Second
 
-// ToleratePauses sets Tolerance and MaxPause for a cluster.
+// ToleratePauses sets two limits of the job from cluster.conf. Tolerance is how long the resource may stop answering,
+// and MaxPause how long its disk may.
 func (j *Job) ToleratePauses(conf *config.Config) {
 	j.Tolerance, j.MaxPause = conf.PauseTolerance(), conf.Storage.MaxPause
-	if j.Type == "ping" { // It uses no disk.
+	if j.Type == "ping" { // It uses no disk, so it gets only corosync's token timeout.
 		j.Tolerance = conf.Totem.Token
 	}
 }
@@ -31,6 +32,8 @@ func (j *Job) ToleratePauses(conf *config.Config) {
 // server that hangs from one that is paused, and each agent has its own timeouts. A check that fails at once, as for a
 // process that has ended, counts at once.
 func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
+	// ExpectFailure marks the check of a resource that this process has not started. With Adopting, an earlier process
+	// has started it.
 	shouldBeRunning := !j.ExpectFailure || j.Adopting
 	if j.Action != "status" || !shouldBeRunning {
 		return r.dispatch(ctx, j)
@@ -51,7 +54,7 @@ func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
 			r.log(j, slog.LevelWarn, "%s on %s:%s failed slowly, so it may only be paused; checking again for %v",
 				j.Action, j.Type, j.Name, phrase.Duration(left.Round(time.Second)))
 		}
-		j.failure.clear()
+		j.failure.clear() // The next attempt must not report the error line of this one.
 	}
 }
 
@@ -65,7 +68,7 @@ func (j Job) mayBePaused(res Result) bool {
 		return false
 	case res.Unknown, res.Canceled: // It says nothing about the resource.
 		return false
-	case res.Report.Fault != resource.Lasting:
+	case res.Report.Fault != resource.Lasting: // Lasting is the default, for an agent that names no kind of fault.
 		return false
 	}
 	definite := res.Exit == agents.NotRunning || res.TimedOut

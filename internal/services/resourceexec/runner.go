@@ -29,9 +29,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Limits of a run that has none of its own. rgmanager waits forever unless
-// __enforce_timeouts is set; these are long enough for what the action's hint
-// promises tenfold, and end a manager's wait for something that will not come.
+// These limits apply to a job whose timeout is not enforced. Without __enforce_timeouts, the timeout of an action is
+// only a hint, and the original rgmanager would wait forever. They are generous, and only end a wait that is hopeless.
 const (
 	// CheckLimit is for status checks and everything that changes nothing.
 	CheckLimit = 10 * time.Minute
@@ -40,7 +39,7 @@ const (
 	ActionLimit = 2 * time.Hour
 	// hintFactor is by how much a run may exceed the timeout of its metadata.
 	hintFactor = 10
-	// killWait is how long a killed agent gets to disappear; rgmanager 3.2.
+	// killWait is how long a killed agent gets to disappear, as in rgmanager 3.2.
 	killWait = time.Second
 )
 
@@ -60,18 +59,20 @@ type Job struct {
 	Depth int
 	// Target is the node to migrate to, or "".
 	Target string
-	// Params are the attributes that have a value, in the order of slots.
+	// Params are the attributes of the resource that have a value.
 	Params []agents.Param
 	// Environ is the whole environment of a program.
 	Environ []string
-	// Others is the number of other started instances on this node.
+	// Others is how many other uses of the same resource are started on this node.
 	Others int
-	// Timeout is that of the action table.
+	// Timeout is that of the action, from the agent's metadata or from cluster.conf.
 	Timeout time.Duration
 	// Enforced makes Timeout the limit.
 	Enforced bool
-	// Tolerance is how long the resource may be paused, and MaxPause how long its disk may; see ToleratePauses.
-	Tolerance, MaxPause time.Duration
+	// Tolerance is how long the resource may stop answering. A check that fails slowly is repeated for that long.
+	Tolerance time.Duration
+	// MaxPause is how long its disk may stop answering. It extends the enforced timeout of a job that changes it.
+	MaxPause time.Duration
 	// ExpectFailure says that a failure is not worth a notice, as in a status check of what was not started.
 	ExpectFailure bool
 	// Adopting says that the resource should be running all the same, because an earlier process has started it.
@@ -84,11 +85,12 @@ type Job struct {
 	// OnProgress is called after agents.Call.NoteProgress. It may be nil.
 	OnProgress func()
 
+	// failure is set by Run. It is a pointer, so that all copies of the job share it.
 	failure *failureReason
 }
 
-// failureReason is the line of a run that tells best why it failed: the last one of those
-// with the highest level, errors and above being one.
+// failureReason keeps the line of a run that tells best why it failed. That is the last line with the highest level,
+// where all levels from error upward count as equal.
 type failureReason struct {
 	mu    sync.Mutex
 	level slog.Level
@@ -163,6 +165,7 @@ func FromCall(c resource.Call, dir string) Job {
 			j.Params = append(j.Params, agents.Param{Name: v.Name, Value: v.Value})
 		}
 	}
+	// Further parameters describe the instance of a clone, if there is one, or else say that the check is a probe.
 	more := c.Instance.Params(j.Name)
 	if c.Probe && c.Instance == nil {
 		more = []resource.Resolved{{Name: resource.MetaPrefix + "probe", Value: "true"}}
@@ -291,11 +294,12 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 func (r *Runner) Run(ctx context.Context, j Job) Result {
 	start := r.Env.Clock.Now()
 	j.failure = &failureReason{}
+	// This is dispatch, repeated for a check that may only have failed because the resource is paused.
 	res := r.dispatchPatiently(ctx, j)
 	res.Elapsed = r.Env.Clock.Now().Sub(start)
 	foundPromoted := j.OfInstance && j.Action == "status" && res.Exit == resource.ExitPromoted
 	if foundPromoted && !res.Canceled {
-		return res
+		return res // This exit status is not 0, but it is no failure.
 	}
 	if res.Exit != agents.OK {
 		res.Reason = cmp.Or(j.reason(), j.exitText(res.Exit))
@@ -315,10 +319,10 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 		}
 		r.log(j, level, "%s on %s:%s was interrupted", j.Action, j.Type, j.Name)
 	case res.Unknown:
-		// Exit is Generic, or Unknown; neither is the resource's.
+		// The exit status says nothing about the resource, so it is not logged.
 		r.log(j, slog.LevelWarn, `%s on %s "%s" gave no result`, j.Action, j.Type, j.Name)
 	case res.Report.Fault.OnPurpose():
-		return res // It is no failure.
+		return res // The resource is down because somebody has asked for that, which is no failure.
 	case res.Exit != agents.OK && !j.ExpectFailure:
 		r.log(j, platform.LevelNotice, "%s", j.exitText(res.Exit))
 	}
@@ -345,7 +349,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 		agents.ToleranceVariable+"="+j.Tolerance.String())
 	for _, name := range nodeVariables {
 		if v := r.Env.Getenv(name); v != "" {
-			env = append(env, name+"="+v) // it belongs to the same node
+			env = append(env, name+"="+v)
 		}
 	}
 	return r.runChild(ctx, j,
@@ -355,7 +359,7 @@ func (r *Runner) dispatch(ctx context.Context, j Job) Result {
 
 // runsInProcess reports whether a call of one of our agents needs no child process.
 func runsInProcess(a *agents.Agent, c *agents.Call, j Job) bool {
-	if resource.IsOptional(j.Action) {
+	if resource.IsOptional(j.Action) { // Such an action only saves time, so it is not worth a process.
 		return true
 	}
 	return a.InProcess != nil && a.InProcess(c)
@@ -379,7 +383,7 @@ func (r *Runner) exists(file string) bool {
 	return err == nil && info.Mode().IsRegular()
 }
 
-// isOverridden calls isForeign, and trusts a negative answer for LookupTTL.
+// isOverridden reports whether an administrator's agent takes the place of ours. It caches a no for LookupTTL.
 func (r *Runner) isOverridden(file string) bool {
 	now := r.Env.Clock.Now()
 	if at, known := r.lookedUpAt.Load(file); known && now.Sub(at.(time.Time)) < r.LookupTTL {
@@ -404,6 +408,7 @@ func (r *Runner) isForeign(file string) bool {
 	if self, err := os.Stat("/proc/self/exe"); err == nil && os.SameFile(info, self) {
 		return false
 	}
+	// After an upgrade, the file is no longer the running program. A link to any file named haobox is ours too.
 	for range maxLinks {
 		if path.Base(file) == "haobox" {
 			return false
@@ -428,6 +433,7 @@ func (r *Runner) arguments(program string, j Job) []string {
 	return w
 }
 
+// call converts a job into the call for one of our agents.
 func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 	c, err := a.NewCallFor(r.Env, j.Action, j.Depth, j.Name, j.Params)
 	if err != nil {
@@ -452,9 +458,9 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 // the end of the manager.
 func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Call, j Job) Result {
 	if j.isReadOnly() {
-		log, caller := c.Log, ctx
+		log, callerCtx := c.Log, ctx
 		c.Log = func(level slog.Level, text string) {
-			if caller.Err() != nil { // what it logs now is only about the cancellation
+			if callerCtx.Err() != nil { // What a canceled check logs is only about the cancellation.
 				level = slog.LevelDebug
 			}
 			log(level, text)
@@ -478,7 +484,8 @@ func (r *Runner) runInProcess(ctx context.Context, a *agents.Agent, c *agents.Ca
 	out := Result{Exit: agents.Generic, InProcess: true}
 	select {
 	case out.Exit = <-done:
-		out.Canceled = out.Exit != agents.OK && ctx.Err() != nil // it noticed the cancellation first
+		// The agent may have noticed the cancellation before this select did.
+		out.Canceled = out.Exit != agents.OK && ctx.Err() != nil
 		out.Unknown = out.Exit == agents.Unknown
 		out.Report = c.Report
 		return out
@@ -514,7 +521,7 @@ func (r *Runner) afterLastProgress(ctx context.Context, c *agents.Call, j Job) <
 	}
 	over, stop := platform.AfterLimit(r.Env.Clock, j.Limit())
 	go func() {
-		defer func() { stop() }()
+		defer func() { stop() }() // The loop replaces stop, so it must be evaluated at the end.
 		for {
 			select {
 			case <-progress:
@@ -542,20 +549,25 @@ const ourAgent, foreignAgent = true, false
 // runChild runs a program. native says that it is ours and puts levels in front
 // of its lines without logging them itself.
 func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native bool) Result {
-	short := false
-	out := &agents.LineWriter{Line: func(line string) {
-		short = short || agents.IsShortage(line)
-		r.logLine(j, line, native)
-	}, Dropped: func(line string) { j.recordLine(line, native) }}
+	// shortage says that the output has complained of too little memory, or too few processes or descriptors.
+	shortage := false
+	out := &agents.LineWriter{
+		Line: func(line string) {
+			shortage = shortage || agents.IsShortage(line)
+			r.logLine(j, line, native)
+		},
+		Dropped: func(line string) { j.recordLine(line, native) },
+	}
 	cmd.Stdout, cmd.Stderr = out, out
+	// The agent gets a control group of its own, and not the manager's protection from the OOM killer.
 	cmd.Contained, cmd.Unprotected = true, true
 	cmd.LateOutput = agents.LateOutput(r.Env.FS, j.Type, j.Name)
 	if !j.isReadOnly() {
-		// What it leaves running is watched, and found by this.
+		// Processes that the agent leaves running go into this control group, where they can be found later.
 		cmd.Group = platform.GroupName(j.Type+":"+j.Name, r.Env.Getenv("HAOBOX_ROOT"))
 	}
-	// The limit is kept here, not by the runner: a program in an
-	// uninterruptible wait does not go when it is killed.
+	// The limit and ctx are watched here, and not by Env.Runner, because a killed program does not exit while it is in
+	// an uninterruptible wait.
 	limit := j.Limit()
 	expired, stop := platform.AfterLimit(r.Env.Clock, limit)
 	defer stop()
@@ -581,13 +593,13 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 	result := Result{Exit: agents.Generic}
 	select {
 	case e := <-done:
-		out.Close()
+		out.Close() // Flush the last line before shortage is read. The deferred Close reports the dropped lines.
 		result = r.childResult(j, e.res, e.err)
 		if result.Exit == agents.OK {
 			return result
 		}
 		saysUnknown := native && result.Exit == agents.Unknown
-		result.Unknown = short || saysUnknown || platform.Unknown(e.err)
+		result.Unknown = shortage || saysUnknown || platform.Unknown(e.err)
 		if !result.Unknown && e.res.Signal == agents.SIGKILL {
 			result.Unknown = agents.OOMKillOccurred(r.Env)
 		}

@@ -9,7 +9,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file queues the resource agents that the core asks for, and limits how many run at a time.
+// This file queues the resource agents that the core asks for, and limits how many run at a time. The core is the
+// state machine that decides and does no I/O. A step gives it one event, and carries out the actions that it returns.
+// The host is the part of the daemon that really runs the agents.
 //
 // Time passes between the core's request and the start of an agent. If this process is paused meanwhile, the other
 // nodes may take its services over. So an agent that starts something runs only while the core says that this node may
@@ -115,13 +117,14 @@ func (d *Daemon) agentEnded(a *agent, result executor.AgentEnded) {
 	if makesRoom && !d.wasPaused() { // After a pause, the core must be asked first whether this node may still act.
 		d.startAgents()
 	}
+	// If the place is still free, no agent has taken it, and the result is reported at once. Older ones go first.
 	if *n < limit {
 		d.reportEnded()
 		d.Step(result)
 		return
 	}
 	p.unreported = append(p.unreported, result)
-	if len(p.unreported) == 1 {
+	if len(p.unreported) == 1 { // The first result of a batch starts the timer.
 		d.world.After(batchLimit, d.reportEnded)
 	}
 }
@@ -134,7 +137,8 @@ func (d *Daemon) reportEnded() {
 	}
 }
 
-// killAgent ends an agent. Its end is reported like any other.
+// killAgent ends an agent. Its end is reported like any other. One that has not started is reported as failed at once,
+// and startAgents later drops it from the queue.
 func (d *Daemon) killAgent(id uint64) {
 	a := d.agents.all[id]
 	if a == nil {
@@ -145,7 +149,7 @@ func (d *Daemon) killAgent(id uint64) {
 		a.kill()
 		return
 	}
-	delete(d.agents.all, id) // it has not begun
+	delete(d.agents.all, id)
 	d.Step(executor.AgentEnded{ID: id, Exit: 1})
 }
 
@@ -156,14 +160,18 @@ func (d *Daemon) MustDefer(a executor.RunAgent) bool {
 	return !startsNothing(a) && d.wasPaused()
 }
 
-// wasPaused reports whether the core will notice a pause in its next step.
+// wasPaused reports whether the last step was so long ago that the core will take that for a pause of this process.
+// Any goroutine may call it: lastStep, which counts from startedAt, is atomic, and the rest is fixed before any agent
+// runs.
 func (d *Daemon) wasPaused() bool {
 	return d.world.Now().Sub(d.startedAt.Add(time.Duration(d.lastStep.Load()))) > d.opt.Pause
 }
 
 // Requeue puts an agent back that MustDefer has held up. The agent starts once the core has proved that this node
 // still belongs to the cluster, and is killed otherwise. Reporting a failure instead would leave the service stopped
-// for a while, only because the host was busy.
+// for a while, only because the machine was busy.
+//
+// The agent is always in the map: it counts as running until this call, and killAgent only marks such an agent.
 func (d *Daemon) Requeue(id uint64) {
 	a := d.agents.all[id]
 	n, _ := d.agents.counter(a)

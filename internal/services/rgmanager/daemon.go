@@ -28,7 +28,8 @@ import (
 // left it. Our choice.
 const leaveLimit = 10 * time.Second
 
-// Daemon is rgmanager on one node. Only MustDefer is safe for concurrent use.
+// Daemon is rgmanager on one node. It runs in the callbacks of its World, one at a time. Only the method MustDefer,
+// which tells an agent that this process was paused, is safe for concurrent use.
 type Daemon struct {
 	world World
 	opt   executor.Options
@@ -44,15 +45,15 @@ type Daemon struct {
 	queue []executor.Event
 	// startedAt is the time of Start.
 	startedAt time.Time
-	// lastStep is when the core was last stepped, in nanoseconds since startedAt.
+	// lastStep is when the core was last stepped, in nanoseconds since startedAt. MustDefer reads it.
 	lastStep atomic.Int64
 
 	// resources are those that the core was last given. They are nil until managing is set.
 	resources *resource.Set
-	// loggedRM has the settings that the log has reported.
+	// loggedRM has the settings of <rm> from the last reload, so that only changes are logged.
 	loggedRM config.RM
-	// managing says that the core may know the services: this node is in the fence domain, or needs none, or has
-	// to stop them.
+	// managing says that the core is given the configuration, without which it does nothing about services. It is set
+	// once this node is in the fence domain, has no fence method, or has to stop what an earlier process has left.
 	managing bool
 	// hasOrphans says that the process before this one left services running.
 	hasOrphans bool
@@ -87,14 +88,14 @@ func (d *Daemon) RestoreSettings(saved []state.Setting) { d.opt.Settings = saved
 // RestoreClock takes the clock that was saved with them. Call it before Start.
 func (d *Daemon) RestoreClock(saved cluster.SavedClock) { d.opt.Clock = saved }
 
-// SetAttributes takes executor.Options.Attributes. Call it before Start.
+// SetAttributes takes the node attributes that this node offers when it adopts another cluster manager's services.
+// Call it before Start.
 func (d *Daemon) SetAttributes(all []api.Attribute) { d.opt.Attributes = all }
 
 // SetBoot takes executor.Options.Boot. Call it before Start.
 func (d *Daemon) SetBoot(boot uint64) { d.opt.Boot = boot }
 
-// Start joins the group. saved is the last Save of the process before this one, nil
-// after a boot.
+// Start joins the group. saved has the services that the previous process has left running, and is nil after a boot.
 func (d *Daemon) Start(saved []api.SavedService) error {
 	e, conf := d.world.Engine(), d.world.Conf()
 	d.self, d.startedAt = e.Local(), d.world.Now()
@@ -263,7 +264,8 @@ func (d *Daemon) Step(ev executor.Event) {
 		d.lastStep.Store(int64(now.Sub(d.startedAt)))
 		d.execute(d.core.Step(now, d.queue[i]))
 	}
-	// Only the engine changes the state, and weighing looks at every service.
+	// Computing the weight looks at every service, so it is done only after an event of the engine. No other event
+	// changes the replicated state.
 	fromEngine := slices.ContainsFunc(d.queue, func(ev executor.Event) bool {
 		_, is := ev.(executor.Engine)
 		return is
@@ -297,7 +299,7 @@ func (d *Daemon) perform(a executor.Action) {
 			d.log(platform.LevelErr, "", "send to the other rgmanagers: %v", err)
 		}
 	case executor.RunAgent:
-		d.agents.add(a, d.world.Agent(a))
+		d.agents.add(a, d.world.Agent(a)) // The agent is only queued here. Step starts it after all actions.
 	case executor.Timer:
 		d.world.After(a.After, func() { d.Step(executor.Tick{}) })
 	case executor.KillAgent:
@@ -316,7 +318,7 @@ func (d *Daemon) perform(a executor.Action) {
 		}
 		// If the group never confirms the leave, the daemon ends anyway. The others then see its connection close.
 		d.world.After(leaveLimit, func() { d.end(0) })
-	case executor.HardDown:
+	case executor.HardDown: // The node reboots at once, because it cannot stop its services.
 		d.Close()
 		d.world.Do(a)
 	case executor.Exit:
@@ -348,10 +350,10 @@ func (d *Daemon) Close() {
 	d.weightWaiters = nil
 }
 
-// Leave leaves the group in order.
+// Leave takes this daemon out of the group, so that the others see a clean leave and not a failure.
 func (d *Daemon) Leave() {
 	if d.group != nil {
-		_ = d.group.Leave() // left already, or gone with the engine
+		_ = d.group.Leave() // It fails if the daemon has left already, or the engine is gone.
 	}
 }
 
@@ -368,8 +370,8 @@ func (d *Daemon) CheckManaging() error {
 	return nil
 }
 
-// Submit hands on a request, which names a service in full (Core.FullName). There is one answer, unless it is
-// canceled.
+// Submit passes a request to the core. A service in it must have its full name, such as "service:web". answer is
+// called once, unless cancel is called first or the daemon ends.
 func (d *Daemon) Submit(r state.Request, answer func(executor.Reply)) (cancel func()) {
 	return d.SubmitFor("", r, answer)
 }

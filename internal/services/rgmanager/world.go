@@ -1,12 +1,13 @@
-// Package rgmanager is the daemon rgmanager, written once for two worlds: a real host (package
-// rgmanagerhost) and virtual time (package sim, and the scenarios of package executor).
+// Package rgmanager is the daemon that starts, checks and moves services. It reaches its surroundings only through the
+// interface World, so the same code runs on a real host (package rgmanagerhost) and in virtual time (package sim, and
+// the scenarios of package executor).
 //
 //	d := rgmanager.New(world, executor.Options{})
 //	if err := d.Start(saved); err != nil { … }
 //
-// The core of package executor decides. The daemon around it owns the order of events and actions,
-// the queue of agents, what fenced has said, when services may be managed, and the requests of
-// people. All else is the World.
+// The decisions are made by the "core", the state machine of package executor, which turns events into actions. The
+// daemon feeds it the events in order, and carries out its actions. It also queues the resource agents, tracks what
+// fenced reports, decides when services may be managed, and serves the requests of users.
 package rgmanager
 
 import (
@@ -19,9 +20,9 @@ import (
 	"github.com/haobox/haobox/internal/services/executor"
 )
 
-// World is what surrounds a daemon. None of its methods waits. What it calls back
-// comes one at a time, also beside the other methods of the daemon, and no longer
-// once the daemon's process has ended.
+// World is what surrounds a daemon: the clock, corosync, the configuration, the agents and the disk. None of its
+// methods may block. Its callbacks must not run concurrently with each other or with a method of the daemon, and must
+// stop once the daemon's process has ended.
 type World interface {
 	// Now returns the time of day.
 	Now() time.Time
@@ -36,18 +37,20 @@ type World interface {
 	// Agent prepares the run of a resource agent. It must read the resource tree now, not when
 	// the agent starts.
 	Agent(a executor.RunAgent) Agent
-	// Do carries out what only the world can: Log, Changed, Save, SaveSettings, Query and HardDown. It steps
-	// the daemon with SettingsSaved when it has saved settings. It also gets a Leave with Idle, and notes that for
-	// fenced until the next process starts.
+	// Do carries out the actions of the core that need the host: Log, Changed, Save, SaveSettings, Query and HardDown.
+	// When it has finished a SaveSettings, it gives the daemon the event SettingsSaved.
+	//
+	// It also gets a Leave whose Idle is set, which says that rgmanager ends with no service running here. It records
+	// that for fenced, until the next rgmanager starts.
 	Do(a executor.Action)
-	// Stepped says that the daemon's Core may say something new.
+	// Stepped is called after the core has processed events, so that its status may have changed.
 	Stepped()
 	// End ends the process with a status.
 	End(code int)
 }
 
-// Agent starts an agent. ended is called when it has ended, also after it
-// was killed, but not before Agent returns.
+// Agent starts a prepared run of a resource agent. It calls ended when the agent has exited, even if kill was the
+// cause, but never before it has returned itself.
 type Agent func(ended func(executor.AgentEnded)) (kill func())
 
 // These are the errors of requests.

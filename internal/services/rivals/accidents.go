@@ -19,7 +19,7 @@ type Activity struct {
 }
 
 // Accidents returns the calls of systemctl that undo what a package or a trigger (a socket, timer or path unit) has
-// done to a unit that only the cluster may start. c is the claim of a systemd resource.
+// done to a unit that only the cluster may start. c is the claim of a systemd resource, and so has exactly one unit.
 //
 //   - Units are disabled only after a package transaction.
 //   - Units are stopped only if one of them has just been started, during a transaction or while a trigger is active.
@@ -27,11 +27,14 @@ type Activity struct {
 //
 // The caller must leave out the stops if the cluster is running the unit here.
 func (n Node) Accidents(ctx context.Context, c Claim, a Activity) ([]Remedy, error) {
+	// The remedies are the stops and disables that a takeover of the unit would need now. found has what those would
+	// not cure. If that includes a problem, the unit is left to an administrator.
 	remedies, found, err := n.InspectNew(ctx, []Claim{c}, nil)
 	needsPerson := slices.ContainsFunc(found, func(f api.Finding) bool { return f.Verdict == severity.Problem })
 	if len(remedies) == 0 || needsPerson {
-		return nil, err
+		return nil, err // For a claim without a mount point, an error always comes without remedies.
 	}
+	// The group is the unit with the others that belong to it, such as its triggers.
 	group, err := initsys.UnitGroupOf(ctx, n.Units.Describe, c.Units[0])
 	if err != nil {
 		return nil, err
@@ -43,6 +46,6 @@ func (n Node) Accidents(ctx context.Context, c Claim, a Activity) ([]Remedy, err
 		if r.Verb == "stop" {
 			return !stop
 		}
-		return !byPackage
+		return !byPackage // The only other verb is "disable".
 	}), nil
 }

@@ -59,6 +59,7 @@ func (s *inspection) checkMounts(claims []Claim) error {
 	}
 	for _, m := range mounts {
 		c := find(m.Source, m.Point)
+		// A claim has a device only if no second node may mount it. An autofs entry is only the trigger of a mount.
 		exclusive := c != nil && c.Device != ""
 		if exclusive && m.Type != "autofs" {
 			s.add(severity.Problem, c.Services, "umount "+m.Point,
@@ -69,27 +70,29 @@ func (s *inspection) checkMounts(claims []Claim) error {
 	return nil
 }
 
-// mountedAtBoot reads a line of fstab(5). It returns nothing for a line that only a person mounts.
+// mountedAtBoot returns the source and the mount point of a line of fstab(5). Both are "" for a comment, a blank line,
+// and a file system that is only mounted by hand.
 func mountedAtBoot(line string) (source, point string) {
-	fields := append(strings.Fields(line), "", "", "", "")
-	if strings.HasPrefix(fields[0], "#") {
+	fields := append(strings.Fields(line), "", "", "", "") // The padding makes the indexes safe for a short line.
+	source, point, options := fields[0], fields[1], fields[3]
+	if strings.HasPrefix(source, "#") {
 		return "", ""
 	}
 	auto := true
-	for option := range strings.SplitSeq(fields[3], ",") {
+	for option := range strings.SplitSeq(options, ",") {
 		name, _, _ := strings.Cut(option, "=")
 		switch name {
 		case "auto", "noauto":
 			auto = name == "auto"
 		case "x-systemd.automount", "x-systemd.wanted-by", "x-systemd.required-by":
-			// they beat noauto, systemd.mount(5)
-			return platform.UnescapePath(fields[0]), platform.UnescapePath(fields[1])
+			// These options override noauto, according to systemd.mount(5).
+			return platform.UnescapePath(source), platform.UnescapePath(point)
 		}
 	}
 	if !auto {
 		return "", ""
 	}
-	return platform.UnescapePath(fields[0]), platform.UnescapePath(fields[1])
+	return platform.UnescapePath(source), platform.UnescapePath(point)
 }
 
 // maxLinks is how many symlinks lead from the name of a device to the device. Our choice: udev makes one.
@@ -111,7 +114,8 @@ func (s *inspection) canonicalDevice(name string) string {
 		}
 		name = target
 	}
-	// A logical volume that is not active here has no links.
+	// A logical volume that is not active here has no links, so /dev/VG/LV is translated to its name in /dev/mapper,
+	// which doubles the hyphens.
 	parts := strings.Split(name, "/")
 	isVolume := len(parts) == 4 && parts[1] == "dev" && parts[2] != "mapper"
 	if isVolume {

@@ -18,8 +18,9 @@ type Remedy struct {
 	Verb, Unit string
 }
 
-// InspectNew examines the node for claims that the cluster is about to take over. current are the claims that it
-// has now: their units are never stopped. The findings are those that the remedies do not end.
+// InspectNew examines the node for claims that the cluster is about to take over. It returns the remedies for their
+// rivals, and a finding for each rival that has no remedy. current are the claims that the cluster has now. No remedy
+// stops a unit that the cluster runs for one of these.
 func (n Node) InspectNew(
 	ctx context.Context, claims, current []Claim,
 ) (remedies []Remedy, found []api.Finding, err error) {
@@ -28,6 +29,8 @@ func (n Node) InspectNew(
 	if err != nil {
 		return nil, nil, err
 	}
+	// The same inspection of the units that the cluster starts itself (Own) yields a "stop" for each that is running.
+	// Those are the stops to leave out.
 	ours := &inspection{Node: n}
 	if slices.ContainsFunc(s.all, func(x conditionalFinding) bool { return x.remedy.Verb == "stop" }) {
 		err = ours.checkUnits(ctx, slices.DeleteFunc(slices.Clone(current), func(c Claim) bool { return !c.Own }))

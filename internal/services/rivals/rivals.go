@@ -63,7 +63,7 @@ func UsualPostgresUnit(config string) string {
 	return ""
 }
 
-// Claims lists the claims of all services whose failover domain allows a node.
+// Claims lists the claims of all services whose failover domain allows a node. If node is "", all services count.
 func Claims(set *resource.Set, node string) (out []Claim) {
 	index := map[string]int{}
 	for _, top := range set.Tree {
@@ -89,6 +89,7 @@ func Claims(set *resource.Set, node string) (out []Claim) {
 	return out
 }
 
+// claim returns the claim of one resource, without its services. It has neither Units nor Point if there is none.
 func claim(n *resource.Node) Claim {
 	value := n.Get
 	c := Claim{Resource: n.ID()}
@@ -138,7 +139,7 @@ type Node struct {
 	Running func() ([]api.SavedService, error)
 }
 
-// conditionalFinding is a finding that is void if the cluster itself runs one of some services here.
+// conditionalFinding is a finding that is void if the cluster itself runs one of the services in unless here.
 type conditionalFinding struct {
 	api.Finding
 	unless []string
@@ -169,8 +170,8 @@ func (s *inspection) remedyWith(verb, unit string) { s.all[len(s.all)-1].remedy 
 // Inspect examines the node. What it cannot find out is a finding too.
 func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
 	s := &inspection{Node: n}
-	// A service may start or stop meanwhile, so what the cluster runs is read twice.
-	before, early := n.Running()
+	// A service may start or stop during the checks. So one counts as running if it does so before or after them.
+	before, errBefore := n.Running()
 	if err := s.checkUnits(ctx, claims); err != nil {
 		s.add(severity.Unknown, nil, "", "cannot check the systemd units on %s: %v", n.Name, err)
 	}
@@ -178,8 +179,8 @@ func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
 		s.add(severity.Unknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
 	}
 	after, err := n.Running()
-	if early != nil {
-		err = early
+	if errBefore != nil {
+		err = errBefore
 	}
 	here := map[string]bool{}
 	for _, k := range slices.Concat(before, after) {

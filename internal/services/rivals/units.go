@@ -15,9 +15,14 @@ import (
 // This file finds the systemd units that could run a resource a second time, outside the cluster: those that are
 // running, those that a trigger (a socket, timer or path unit) can start, and those that a boot starts.
 //
-// A "claim" names the units of a resource, which only the cluster may start. A unit group is such a unit with its
-// parts and triggers. An "umbrella" is a unit that only starts its parts, such as Debian's postgresql.service. The
-// second argument of inspection.add lists services: the finding is dropped if the cluster is running one of them here.
+// A "claim" names the units of a resource, which only the cluster may start. It is Own if the cluster starts these
+// very units, and not the same server in another way. It is Required if the resource cannot start without its unit,
+// and then has exactly one. A unit group is a claimed unit with its parts and triggers. An "umbrella" is a unit that
+// only starts its parts, such as Debian's postgresql.service.
+//
+// An inspection with beforeStart is about resources that the cluster has yet to take over. The second argument of
+// inspection.add lists services: the finding is dropped if the cluster is running one of them here. remedyWith gives
+// the last finding a systemctl command that haobox can run.
 
 // bootTargets are those that a boot reaches, bootup(7).
 var bootTargets = []string{
@@ -45,12 +50,12 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	owners := map[string][]string{} // by unit: the services that start it themselves
 	for i, c := range claims {
 		for _, name := range c.Units {
-			f, err := initsys.UnitGroupOf(ctx, describe, name)
+			group, err := initsys.UnitGroupOf(ctx, describe, name)
 			if err != nil {
 				return err
 			}
-			all = append(all, claimed{&claims[i], f})
-			for _, u := range f.All() {
+			all = append(all, claimed{&claims[i], group})
+			for _, u := range group.All() {
 				if c.Own {
 					owners[u.Name] = append(owners[u.Name], c.Services...)
 				}
@@ -68,8 +73,8 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	return nil
 }
 
-// MissingUnits returns, by resource, why the units of some required claims could not be started. It leaves out what
-// it cannot find out.
+// MissingUnits returns, by resource, why the units of claims could not be started. All claims must be Required. It
+// leaves out what it cannot find out.
 func (n Node) MissingUnits(ctx context.Context, claims []Claim) map[string]api.Finding {
 	if len(claims) == 0 {
 		return nil
@@ -166,11 +171,11 @@ func (s *inspection) checkAlias(c *Claim, u *platform.Unit) {
 }
 
 // checkRunning reports second instances, and the triggers that wait to start one.
-func (s *inspection) checkRunning(c *Claim, f *initsys.UnitGroup, owners map[string][]string) {
-	for _, u := range f.Members() {
+func (s *inspection) checkRunning(c *Claim, group *initsys.UnitGroup, owners map[string][]string) {
+	for _, u := range group.Members() {
 		if u.Alive() && !initsys.IsUmbrella(u) {
 			fix := "systemctl stop " + shell.Word(u.Name)
-			if u.Down() {
+			if u.Down() { // systemd counts it as stopped, but some of its processes are left.
 				fix = "systemctl kill " + shell.Word(u.Name)
 			}
 			s.add(severity.Problem, owners[u.Name], fix,
@@ -179,7 +184,7 @@ func (s *inspection) checkRunning(c *Claim, f *initsys.UnitGroup, owners map[str
 			s.remedyWith("stop", u.Name)
 		}
 	}
-	for _, u := range f.Triggers {
+	for _, u := range group.Triggers {
 		if !u.Down() {
 			s.add(severity.Warning, owners[u.Name], "systemctl stop "+shell.Word(u.Name),
 				"%s is active on %s: it can trigger a second instance of %s", u.Name, s.Name, c.Resource)
@@ -190,9 +195,9 @@ func (s *inspection) checkRunning(c *Claim, f *initsys.UnitGroup, owners map[str
 
 // checkEnabled reports the units that make a boot start a unit of a group.
 func (s *inspection) checkEnabled(
-	ctx context.Context, describe initsys.Describe, c *Claim, f *initsys.UnitGroup,
+	ctx context.Context, describe initsys.Describe, c *Claim, group *initsys.UnitGroup,
 ) error {
-	for _, u := range f.All() {
+	for _, u := range group.All() {
 		startsNothing := !c.Own && initsys.IsUmbrella(u) // An umbrella does nothing without its parts.
 		if u.Load != "loaded" || startsNothing {
 			continue
@@ -202,21 +207,21 @@ func (s *inspection) checkEnabled(
 			return err
 		}
 		for _, cause := range causes {
-			s.reportBootCause(c, f, u.Name, cause)
+			s.reportBootCause(c, group, u.Name, cause)
 		}
 	}
 	return nil
 }
 
-// reportBootCause reports an enabled unit, cause, that makes a boot start the unit started of the group f. If cause
+// reportBootCause reports an enabled unit, cause, that makes a boot start the unit named started in a group. If cause
 // belongs to the group and systemctl can disable it, that is the remedy.
-func (s *inspection) reportBootCause(c *Claim, f *initsys.UnitGroup, started string, cause platform.Unit) {
+func (s *inspection) reportBootCause(c *Claim, group *initsys.UnitGroup, started string, cause platform.Unit) {
 	endedByAgent := s.beforeStart && c.EndsAutostart && cause.Name == "postgresql.service"
-	if endedByAgent {
+	if endedByAgent { // The first start of the resource will end this autostart.
 		return
 	}
 	fix, byHand := autostartFix(cause)
-	inGroup, level := f.Has(cause.Name), severity.Warning
+	inGroup, level := group.Has(cause.Name), severity.Warning
 	takesOver := s.beforeStart && c.Own
 	switch {
 	case !inGroup: // The node may need that unit for something else.

@@ -1,3 +1,7 @@
+// This file keeps services off the nodes that have no room for them. A node has named capacities, such as memory, and
+// Service.Uses says how much of each a service needs. Rating.Free is what the other services leave of them before this
+// plan, and planner.taken is what the plan has handed out since.
+
 package scheduler
 
 import "github.com/haobox/haobox/internal/cluster"
@@ -10,10 +14,11 @@ type share struct {
 
 // refuseFull refuses the nodes where the service does not fit. Nothing is stopped to make room.
 func refuseFull(p *planner, s *Service, out *Placement) {
-	for rating, c := range p.rated(out) {
-		for k, use := range s.Uses {
-			if use.Count > rating.Free[k]-p.taken[share{c.Node, use.Name}] {
-				c.refuse(NoRoom)
+	for rating, candidate := range p.rated(out) {
+		for i, use := range s.Uses { // Free has one entry for each of Uses, in the same order.
+			left := rating.Free[i] - p.taken[share{candidate.Node, use.Name}]
+			if use.Count > left {
+				candidate.refuse(NoRoom)
 			}
 		}
 	}
@@ -21,7 +26,8 @@ func refuseFull(p *planner, s *Service, out *Placement) {
 
 // reserve counts what a service uses on the node that gets it.
 func (p *planner) reserve(s *Service, id cluster.NodeID) {
-	counted := id == s.Owner || id == s.Successor // Rating.Free has the shares of owners and successors already.
+	// Rating.Free already accounts for a service on the node that runs it, and on the one appointed to take it over.
+	counted := id == s.Owner || id == s.Successor
 	if len(s.Uses) == 0 || counted {
 		return
 	}

@@ -23,12 +23,12 @@ type DomainNode struct {
 	Priority int `cbor:"2,keyasint,omitempty"`
 }
 
-// The scores of a failover domain, as rgmanager has them.
+// These are the scores that a failover domain gives to a node, as in the original rgmanager. A higher one is better.
 const (
-	scoreRefused = iota
-	scoreOutsider
-	scoreMember
-	scoreBest
+	scoreRefused  = iota // The node is outside a restricted domain.
+	scoreOutsider        // It is outside the domain, and a member is online.
+	scoreMember          // It is a member, but another node is preferred.
+	scoreBest            // No node is preferred to it.
 )
 
 // worstPriority is the highest priority that cluster.conf allows.
@@ -63,12 +63,13 @@ func scoreByDomain(p *planner, s *Service, out *Placement) {
 	key := domainKey{s.Domain, s.Owner}
 	scores, known := p.domainScores[key]
 	if !known {
+		// p.candidates has the verdicts that are the same for all services, so these can share the cached scores.
 		ranking := rankDomain(s, p.nodes, func(i int) bool { return p.candidates[i].Verdict == Fits })
 		scores = make([]int32, len(p.nodes))
 		for i, n := range p.nodes {
 			scores[i] = ranking.score(n.ID)
 		}
-		if p.domainScores != nil {
+		if p.domainScores != nil { // There is no cache when only one service is placed.
 			p.domainScores[key] = scores
 		}
 	}

@@ -19,7 +19,8 @@ func (r Running) Add(s Service) { r[s.Owner] = r[s.Owner].plus(s.load()) }
 // Remove undoes Add.
 func (r Running) Remove(s Service) { r[s.Owner] = r[s.Owner].plus(s.load().negated()) }
 
-// load is what the service adds to its node.
+// load is what the service adds to its node. An instance of a clone adds nothing. Service.Exclusive is a priority, and
+// any value but 0 counts as one exclusive service.
 func (s *Service) load() Load {
 	if s.IsInstance {
 		return Load{}
@@ -42,8 +43,9 @@ func (p *planner) addLoad(id cluster.NodeID, l Load) {
 	}
 }
 
-// rankByLoad leaves one node: the one with the fewest services, and of several such nodes
-// the one with the highest number, as in rgmanager. It is the last rule that ranks.
+// rankByLoad is the last rule that ranks. Of the candidates that the other rules have left, it chooses the one with
+// the fewest services, and gives the rest the verdict BusierNode. The candidates are in the order of p.nodes and
+// p.loads, which is by ID. So in a tie the highest ID wins, as in RHEL 6's rgmanager.
 func rankByLoad(p *planner, _ *Service, out *Placement) {
 	for i := range out.Candidates {
 		out.Candidates[i].Running = int32(p.loads[i].Services)

@@ -1,6 +1,7 @@
 package scheduler
 
-// checkMembership refuses a node whose rgmanager is not a working member with quorum.
+// checkMembership returns why a node cannot take services, judging by its rgmanager, or Fits. A Member is in the
+// process group of the rgmanagers. It takes work only once it has also Joined, by telling the others what it runs.
 func checkMembership(n Node) Verdict {
 	switch {
 	case !n.Member:
@@ -11,7 +12,7 @@ func checkMembership(n Node) Verdict {
 		return NotMember
 	case n.Leaving:
 		return NodeLeaving
-	case n.ResetDue:
+	case n.ResetDue: // Its watchdog is about to reset it.
 		return AwaitsReset
 	}
 	return Fits

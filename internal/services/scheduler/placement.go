@@ -14,8 +14,8 @@ type Placement struct {
 	Service string
 	// Node is the chosen node, or 0 if there is none.
 	Node cluster.NodeID
-	// Candidates has a verdict on each node, in the order of the nodes. The best one has Fits.
-	// Node is another one if it is the successor, or if somebody asked for it.
+	// Candidates has a verdict on each node, in the order of the nodes. Only the best node has the verdict Fits. Node
+	// is that one, unless a request names another, or another was appointed as the service's successor.
 	Candidates []Candidate
 }
 
@@ -29,11 +29,12 @@ type Candidate struct {
 	// Running counts the other services on the node.
 	Running int32   `json:"running" cbor:"3,keyasint,omitempty"`
 	Verdict Verdict `json:"verdict" cbor:"4,keyasint,omitempty"`
-	// Condition is the number of the condition that Verdict is about, from 1, or 0.
+	// Condition says which of the service's conditions Verdict is about. It counts from 1, and is 0 for none.
 	Condition uint8 `json:"condition,omitempty" cbor:"-"`
 }
 
-// Eligible reports whether the node may run the service, even if another one is better.
+// Eligible reports whether the node may run the service, even if another one is better. A verdict either refuses a
+// node or only ranks it lower, and in the second case a request for that very node would succeed.
 func (c Candidate) Eligible() bool { return c.Verdict.Row().Results.Strict == api.ResultOK }
 
 // refuse rules the node out.

@@ -5,7 +5,8 @@ import (
 	"math/bits"
 )
 
-// Rating is how the conditions and the data of one service rate one node. The zero value refuses nothing.
+// Rating says how well one node suits one service. The conditions are the service's rules about the attributes of
+// nodes; it may require or only prefer them. The zero value refuses nothing.
 type Rating struct {
 	// Unmet is the number of the first required condition that is false there, from 1. It is 0 if all hold.
 	Unmet uint8
@@ -17,7 +18,7 @@ type Rating struct {
 	Free []int64
 	// Prefer has a bit for each preferred condition that holds. The first condition has the highest bit.
 	Prefer uint32
-	// Score is the promotion score.
+	// Score is the promotion score of the instance there. A higher one is better.
 	Score int64
 	// PreferAtStart is like Prefer, for the conditions that count only at a start.
 	PreferAtStart uint32
@@ -25,7 +26,8 @@ type Rating struct {
 	Dependents int
 }
 
-// rateNodes asks for the rating of each node that is left.
+// rateNodes fills p.ratings, which has the same indexes as p.nodes and out.Candidates. It rates only the candidates
+// that no earlier rule has ruled out. For a service without a Rate function, p.ratings is left empty.
 func rateNodes(p *planner, s *Service, out *Placement) {
 	p.ratings = p.ratings[:0]
 	if s.Rate == nil {
@@ -51,7 +53,8 @@ func (p *planner) rated(out *Placement) iter.Seq2[*Rating, *Candidate] {
 	}
 }
 
-// keepBest leaves the candidates with the highest rank, and returns that rank. The others get the verdict.
+// keepBest leaves the candidates with the highest rank, and returns that rank. It rules out the rest by giving them
+// the verdict others.
 func (p *planner) keepBest(out *Placement, others Verdict, rank func(*Rating) int64) (best int64) {
 	first := true
 	for rating := range p.rated(out) {
@@ -67,7 +70,8 @@ func (p *planner) keepBest(out *Placement, others Verdict, rank func(*Rating) in
 	return best
 }
 
-// keepPreferred is keepBest for a list of conditions. A node that loses gets the number of the one that decides.
+// keepPreferred is keepBest for a list of conditions, of which holding returns the bits. A node that loses gets the
+// number of the condition that decides. No other rule may use the verdict others, because it identifies those nodes.
 func (p *planner) keepPreferred(out *Placement, others Verdict, holding func(*Rating) uint32) {
 	if len(p.ratings) == 0 {
 		return

@@ -2,8 +2,9 @@ package scheduler
 
 import "slices"
 
-// rankByReadiness leaves the nodes that lack nothing for the service, if there are any. It refuses no node: a check
-// that is wrong or out of date must not leave a service down.
+// rankByReadiness prefers the nodes that have all that the service needs. If any remaining candidate is ready, the
+// others get the verdict NotReady, which only ranks them lower. It refuses no node, because a readiness check that is
+// wrong or out of date must not leave a service down.
 func rankByReadiness(_ *planner, s *Service, out *Placement) {
 	if len(s.Unready) == 0 {
 		return

@@ -4,7 +4,8 @@
 // what runs already go in; a placement for each service comes out, with a verdict on every
 // node. The package keeps no state, and starts nothing.
 //
-// The table in verdict.go says what each verdict means for requests and for status. The rules apply in this order:
+// The table in verdict.go says what each verdict means for requests and for status. The rules apply in this order
+// (require, prefer and prefer_at_start are attributes of a service in cluster.conf, with conditions on nodes):
 //
 //	depend.go         a service waits for the service that it needs
 //	membership.go     a node must be a working member with quorum
@@ -26,9 +27,9 @@
 //	successor.go      a successor stays unless another node has a better score
 //	preferred.go      a node that somebody asked for wins if it may run the service
 //
-// A rule is in that table, in nodeRules or in serviceRules; docs/dev/architecture.md has the steps to add one.
-// All nodes must choose alike, also during an update, so first read "Change a protocol or
-// a decision" in CONTRIBUTING.md.
+// Each rule is in the table of verdict.go, in nodeRules or in serviceRules; docs/dev/architecture.md has the steps to
+// add one. All nodes must choose alike, also during an update, so first read "Change a protocol or a decision" in
+// CONTRIBUTING.md.
 package scheduler
 
 import (
@@ -70,7 +71,7 @@ type Service struct {
 	Owner cluster.NodeID
 	// Tried are the nodes that must not get the service this time.
 	Tried []cluster.NodeID
-	// Barred are the nodes that were fenced for the service twice in vain.
+	// Barred are the nodes that were fenced twice because of the service, without that helping.
 	Barred []cluster.NodeID
 	// Unready are the nodes that lack something for the service. They are the last choice.
 	Unready []cluster.NodeID
@@ -78,7 +79,8 @@ type Service struct {
 	Successor cluster.NodeID
 	// Preferred is the node that a request names, or 0.
 	Preferred cluster.NodeID
-	// IsInstance says that it is an instance of a clone. Instances are no load, and do not disturb exclusive services.
+	// IsInstance says that it is an instance of a clone, a service that runs on several nodes at once. Instances do
+	// not count as load, and do not disturb exclusive services.
 	IsInstance bool
 	// Only is the one node that may run it, or 0.
 	Only cluster.NodeID
@@ -174,7 +176,7 @@ func (p *planner) place(s *Service, out *Placement) {
 	for _, rule := range serviceRules {
 		rule(p, s, out)
 	}
-	if out.Node == 0 {
+	if out.Node == 0 { // No node was found, so the service keeps counting where it is. addLoad ignores node 0.
 		p.addLoad(s.Owner, s.load())
 		return
 	}

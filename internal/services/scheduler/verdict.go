@@ -45,7 +45,7 @@ const (
 type Row struct {
 	// Text is a phrase about the node, which "haobox why" prints.
 	Text string
-	// Minor says that the verdict is no reason for a service with depend_mode="ordered" to leave its last node.
+	// Minor says that a service with depend_mode="ordered" returns to its last node even if that has this verdict.
 	Minor bool
 	// refuses is the rule itself, if it needs only the service and the node. Other rules are in serviceRules.
 	refuses func(*Service, *Node) bool
@@ -54,16 +54,18 @@ type Row struct {
 	// Results are the answers to requests for the node, and Reason explains Results.Strict.
 	Results Results
 	Reason  Template
-	// Obstacle, On and Remedy make the api.Wait of a service that has no other node. On may be "".
+	// Obstacle, On and Remedy are what the status shows (api.Wait) for a service that no node can take: the kind of
+	// thing that it waits for, which one that is, and what to do. On may be "".
 	Obstacle   api.Obstacle
 	On, Remedy Template
 }
 
-// Results has the answer to each kind of request for a refused node. With api.ResultOK, another node is taken.
+// Results has the answer to each kind of request for a refused node. With api.ResultOK, the request succeeds on
+// another node.
 type Results struct {
-	// Strict answers a request that names the node and is not lenient. It is never api.ResultOK for a refused node.
+	// Strict answers a request that demands the node. It is never api.ResultOK for a refused node.
 	Strict api.Result
-	// Relocate and Enable answer clusvcadm and event scripts when they name the node.
+	// Relocate and Enable answer clusvcadm and event scripts, for which the node that they name is a preference.
 	Relocate, Enable api.Result
 	// EnableHere answers a request to enable that comes from the node, and names none.
 	EnableHere api.Result
@@ -71,6 +73,7 @@ type Results struct {
 
 // These are the values that several rows share.
 const (
+	// elsewhere is the entry of Results that lets the request go on with another node.
 	elsewhere = api.ResultOK
 
 	takesNone     Template = `{node} takes no services now ({verdict}); see "haobox status"`
@@ -80,6 +83,8 @@ const (
 	makeRoom      Template = `make room on {node}: "haobox service move" or "haobox service stop"`
 )
 
+// verdicts has the row of each verdict. Those of the first block only rank the nodes, and all others refuse a node.
+// The values of Results are in the order Strict, Relocate, Enable, EnableHere.
 var verdicts = [verdictCount]Row{
 	Fits:                 {Text: api.VerdictChosen, Minor: true},
 	NotReady:             {Text: "lacks something that the service needs"},
@@ -183,7 +188,8 @@ var verdicts = [verdictCount]Row{
 	},
 }
 
-// Row returns the row of the verdict. One of a later release refuses the node, and has the text "?".
+// Row returns the row of the verdict. An unknown verdict, which a node with a later release may send, refuses the
+// node and has the text "?".
 func (v Verdict) Row() Row {
 	if v >= verdictCount {
 		return Row{Text: "?", Results: Results{Strict: api.ResultDepend}}
@@ -218,7 +224,8 @@ type Words struct {
 	Service, Base string
 	// Node is the name of the node. Members lists the nodes of the service's failover domain.
 	Node, Members string
-	// Verdict is Row.Text and Condition. That is the condition that the verdict is about, or "".
+	// Condition is the placement condition that the verdict is about, or "". Verdict is Row.Text, followed by that
+	// condition or another detail.
 	Verdict, Condition string
 }
 

@@ -12,6 +12,11 @@ import (
 
 // Node attributes are settings. Those that last forever are in State.Settings, so every node saves them, and the
 // latest write wins. Those that end with a boot are in a table of the same kind, which nobody saves.
+//
+// In a Setting, On says that the attribute is set, and MadeAt orders the writes. Get returns a MadeAt of 0 if there is
+// no entry. A permanent attribute that was deleted keeps an entry that is not On, so that the deletion wins against
+// older copies on other nodes. "Dampening" delays the changes of a transient attribute, so that a value that comes
+// back within the delay has no effect.
 
 // maxAttributes is how many attributes of each lifetime the cluster has room for. Ours: 128 on each of 32 nodes.
 const maxAttributes = 4096
@@ -41,7 +46,7 @@ func (q SetAttribute) SettingName() string { return attributeKey(q.Node, q.Name)
 // attributeKey returns Setting.Name for an attribute. node is "" for the whole cluster.
 func attributeKey(node, name string) string { return node + "/" + name }
 
-// Value returns the value of an attribute that counts for a node.
+// Value returns the value of an attribute that counts for a node. If the node has none, that of the cluster counts.
 func (at *Attributes) Value(id cluster.NodeID, name string) (value string, set bool) {
 	if name == resource.NodeNameAttribute {
 		return at.NodeName(id), true
@@ -84,7 +89,7 @@ func (at *Attributes) All() []api.Attribute {
 	return all
 }
 
-// set serves a SetAttribute.
+// set serves a SetAttribute. Only an attribute of a node can be transient, because the cluster as a whole has no boot.
 func (at *Attributes) set(q SetAttribute) api.Result {
 	table := &at.Settings
 	if q.Lifetime == api.UntilReboot && q.Node != "" {
@@ -129,6 +134,7 @@ func (at *Attributes) change(table *Settings, name string, changes ...api.Attrib
 			ids[i] = n.ID
 		}
 	}
+	// The decisions that follow from the change name this as their cause.
 	at.cause = "attribute " + name + " of " + strings.Join(owners, ", ") + " changed"
 	reevaluate := at.observe(name, ids)
 	for _, c := range changes {
@@ -138,6 +144,7 @@ func (at *Attributes) change(table *Settings, name string, changes ...api.Attrib
 			MadeAt: max(at.now, table.Get(SettingAttribute, key).MadeAt+1),
 		})
 	}
+	// Nobody saves transient attributes, so a deleted one needs no entry.
 	at.transient = slices.DeleteFunc(at.transient, func(c Setting) bool { return !c.On })
 	at.out.SettingsChanged = at.out.SettingsChanged || table == &at.Settings
 	reevaluate()

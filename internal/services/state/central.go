@@ -18,11 +18,15 @@ import (
 //
 // Central processing also ranks exclusive services: one with a lower number may displace one with a higher number.
 
-// trigger is an <event> of central processing: what to do when something
-// happens. Unlike in rgmanager, it is not an S/Lang script. The text of the element has one order per line or between
-// semicolons: enable, start, disable, stop, restart, relocate, freeze,
-// unfreeze or convalesce with a service, and optionally "on NODE" or "best";
-// "final" ends the processing of the event, the default policy included.
+// trigger is a parsed event script, that is, an <event> of cluster.conf. Unlike in the original rgmanager, it is not
+// S/Lang. The text of the element has one order per line or between semicolons:
+//
+//	ACTION SERVICE [on NODE | best]
+//	final
+//
+// ACTION is enable, start, disable, stop, restart, relocate, freeze, unfreeze, refresh or convalesce. "best", the
+// default, leaves the choice of the node to the failover domain. "final" ends the processing of the event, the default
+// policy included.
 type trigger struct {
 	// Name is that of the element. It appears as the cause of decisions.
 	Name string `cbor:"1,keyasint,omitempty"`
@@ -80,19 +84,19 @@ func parseTrigger(e *resource.Event, p *Policy) (trigger, error) {
 	t := trigger{Name: e.Name, Class: uint8(e.Class), NodeID: e.NodeID, NodeState: e.NodeState,
 		Service: e.Service, ServiceState: e.ServiceState, ServiceOwner: e.ServiceOwner}
 	for _, line := range strings.FieldsFunc(e.Script, func(r rune) bool { return r == '\n' || r == ';' }) {
-		w := strings.Fields(line)
-		if len(w) == 0 {
+		words := strings.Fields(line)
+		if len(words) == 0 {
 			continue
 		}
-		if w[0] == "final" && len(w) == 1 {
+		if words[0] == "final" && len(words) == 1 {
 			t.Final = true
 			continue
 		}
-		o, err := parseOrder(line, p)
+		order, err := parseOrder(line, p)
 		if err != nil {
 			return t, err
 		}
-		t.Orders = append(t.Orders, o)
+		t.Orders = append(t.Orders, order)
 	}
 	if len(t.Orders) == 0 && !t.Final {
 		return t, fmt.Errorf("no commands")
@@ -102,27 +106,29 @@ func parseTrigger(e *resource.Event, p *Policy) (trigger, error) {
 
 // parseOrder reads a line of an event. The line must not be blank.
 func parseOrder(line string, p *Policy) (ServiceRequest, error) {
-	w := strings.Fields(line)
+	words := strings.Fields(line)
 	notAnOrder := fmt.Errorf("%q is not a command", strings.TrimSpace(line))
-	if len(w) < 2 {
+	if len(words) < 2 {
 		return nil, notAnOrder
 	}
-	if w[0] == "migrate" || NewServiceRequest(w[0], "", Options{}) == nil {
+	action := words[0]
+	isKnown := NewServiceRequest(action, "", Options{}) != nil
+	if !isKnown || action == "migrate" { // A script may use every action but migrate.
 		return nil, notAnOrder
 	}
-	service, rest := w[1], w[2:]
+	service, rest := words[1], words[2:]
 	if !strings.Contains(service, ":") {
 		service = "service:" + service
 	}
 	if len(rest) == 0 || slices.Equal(rest, []string{"best"}) {
-		return NewServiceRequest(w[0], service, Options{ByDomain: true}), nil
+		return NewServiceRequest(action, service, Options{ByDomain: true}), nil
 	}
 	if len(rest) != 2 || rest[0] != "on" {
 		return nil, notAnOrder
 	}
 	for _, n := range p.Nodes {
 		if n.Name == rest[1] {
-			return NewServiceRequest(w[0], service, Options{Node: n.ID}), nil
+			return NewServiceRequest(action, service, Options{Node: n.ID}), nil
 		}
 	}
 	return nil, fmt.Errorf("no node %q", rest[1])
@@ -167,6 +173,7 @@ func (es *eventScripts) runTriggers(ev trigger) bool {
 	return false
 }
 
+// fits reports whether the trigger selects an event.
 func (t *trigger) fits(ev trigger) bool {
 	if t.Class != classAny && t.Class != ev.Class {
 		return false
@@ -188,8 +195,8 @@ func (t *trigger) fits(ev trigger) bool {
 // claim.
 const weakExclusive = 2
 
-// serviceEvent does what central processing does when a service has changed, and reports whether that changed
-// anything.
+// serviceEvent handles the change of a service's state under central processing. It runs the matching scripts and then
+// the default policy, and reports whether they have changed any service.
 func (ev *evaluator) serviceEvent(c record.Service) bool {
 	if c.State == api.ServiceRecovering {
 		return false // lifecycle.recoverStopped has run the scripts for this change.
@@ -205,6 +212,7 @@ func (ev *evaluator) serviceEvent(c record.Service) bool {
 	//   - one that may have been displaced itself. Only disabling such a service keeps it stopped.
 	var waiting []*Record
 	for _, r := range ev.OrderedRecords() {
+		// It is known to run nowhere else, and is not pausing after a failed attempt.
 		startable := r.LocationKnown && r.RetryAt == 0
 		restarts := ev.PolicyOf(r).Exclusive >= weakExclusive && startable
 		wantsStart := r.Displacing || restarts
@@ -237,20 +245,21 @@ func (ev *evaluator) serviceEvent(c record.Service) bool {
 // The service is considered again when that stop is done.
 func (lc *lifecycle) displace(r *Record) bool {
 	if lc.awaitsRoom(r) {
-		return true // One node is enough.
+		return true // Another service is already being stopped for it, and one free node is enough.
 	}
-	o := lc.placer.displaceable(r)
-	if o == nil {
+	weaker := lc.placer.displaceable(r)
+	if weaker == nil {
 		return false
 	}
-	lc.log(o.Owner, platform.LevelInfo, o, "STOPPING service %s because %s is a higher priority.", o.Name, r.Name)
+	lc.log(weaker.Owner, platform.LevelInfo, weaker, "STOPPING service %s because %s is a higher priority.",
+		weaker.Name, r.Name)
 	lc.addDecision(Decision{
-		Service: o.Name, From: api.ServiceStarted, To: api.ServiceStopping,
+		Service: weaker.Name, From: api.ServiceStarted, To: api.ServiceStopping,
 		Why: r.Name + " is exclusive and has a higher priority",
 	})
 	r.BeginDisplacing()
-	o.EndAttempt()
-	lc.stop(o, record.AfterStopStay)
+	weaker.EndAttempt()
+	lc.stop(weaker, record.AfterStopStay)
 	return true
 }
 

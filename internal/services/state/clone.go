@@ -6,19 +6,20 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// Clones keeps the number of running instances within its limit. A clone is a service of cluster.conf with the
-// attribute "copies". Each of its instances is an ordinary service that is tied to one node, so most of this package
-// does not distinguish them. An instance whose stop has failed counts as running. Clones changes nothing.
+// Clones answers the questions that keep the running instances of a clone within their limit. A clone is a service of
+// cluster.conf with the attribute "copies". Each of its instances is an ordinary service that is tied to one node, so
+// most of this package does not distinguish them. An instance whose stop has failed counts as running. The methods
+// of Clones change nothing.
 type Clones struct{ *Store }
 
-// sensorRetry is how many seconds an instance with only ping resources waits after a failed start. Ours: when a router
-// comes back, all nodes must notice it within steadyFor.
+// sensorRetry is how many seconds an instance with only ping resources waits after a failed start. Our choice: when a
+// router comes back, all nodes must notice it within steadyFor, the time after which a service moves to a better node.
 const sensorRetry = 2
 
 // Surplus reports whether an instance must stay stopped because enough others may be running.
 func (cl *Clones) Surplus(r *Record) bool {
 	p := cl.PolicyOf(r)
-	if p.Instances <= 0 {
+	if p.Instances <= 0 { // It is not an instance, or its clone runs on all nodes.
 		return false
 	}
 	others := 0
@@ -42,6 +43,7 @@ func (cl *Clones) lastOfMany(r *Record) bool {
 		if x.Owner == 0 {
 			continue
 		}
+		// x becomes the candidate, unless it is needed and the candidate so far is not.
 		keepsUnneeded := last != nil && !cl.needed(last)
 		if !keepsUnneeded || !cl.needed(x) {
 			last = x
@@ -63,6 +65,7 @@ func (cl *Clones) needed(r *Record) bool {
 // apply to an instance of a clone that runs on all nodes, unless the clone itself promotes something.
 func (cl *Clones) needsLocation(r *Record) bool {
 	p := cl.PolicyOf(r)
+	// A negative number stands for copies="all", and there is a role for each <promote>.
 	mayRunEverywhere := p.Instances < 0 && len(p.Roles) == 0
 	return !r.LocationKnown && !mayRunEverywhere
 }
@@ -83,7 +86,8 @@ func (cl *Clones) idlesOnStandbyNode(r *Record) bool {
 // such record.
 func (cl *Clones) formerSelf(r *Record) *Record {
 	all := cl.OrderedRecords()
-	for _, old := range all[min(len(all), len(cl.Policy.Services)):] { // the removed ones
+	// The records of the configured services come first, so the rest are those of removed services.
+	for _, old := range all[min(len(all), len(cl.Policy.Services)):] {
 		becameClone := old.Name == cl.PolicyOf(r).InstanceOf
 		wasClone := old != r && cl.baseNameOf(old.Name) == r.Name
 		sameService := becameClone || wasClone

@@ -19,6 +19,9 @@ import (
 //   - An instance is the part of a clone on one node, and the base name is that of the clone in cluster.conf.
 //   - An ordered service has depend_mode="ordered". A sensor has only ping resources.
 //   - A successor is a node that was chosen in advance to take a service over. It reserves capacity for that.
+//   - The owner of a service is the node that may run it. It is 0 if there is none.
+//   - A role is a service that promotes an instance of a clone, such as the primary of a database.
+//   - A soft dependency or condition must hold only for a start. A hard one must hold while the service runs.
 
 // Constraints evaluates the location, colocation and ordering constraints between services: depend, require, prefer,
 // after and uses. If two services conflict, the one that names the other gives way. A service waits only for one that
@@ -45,7 +48,8 @@ type assumptions struct {
 	unreserved bool
 }
 
-// rater returns the function that rates nodes for a service, or nil if it needs none.
+// rater returns the function that rates nodes for a service. It returns nil if the service has no constraints, and no
+// other service names it. That function gets a node, and the placements that the same plan has made earlier.
 func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []scheduler.Placement) scheduler.Rating {
 	p := cs.PolicyOf(r)
 	if !p.hasRelations() && len(cs.relations.namedBy[p.BaseName()]) == 0 {
@@ -66,6 +70,7 @@ func (cs *Constraints) rater(r *Record, o assumptions) func(cluster.NodeID, []sc
 			if !cs.holds(c, id, countOnlyUp, o, earlier) {
 				return true
 			}
+			// An instance that runs there is not enough if it is a standby that lags, or fails its health check.
 			return cs.pairs.readsStale(r, c, id) || cs.needsUnhealthyInstance(r, c, id)
 		})
 		x.Unmet = uint8(min(unmet+1, 255)) // It counts the conditions from 1, and is 0 if all are met.
@@ -145,7 +150,7 @@ func (cs *Constraints) freeCapacity(r *Record, id cluster.NodeID, unreserved boo
 		}
 	}
 	add(cs.Policy.node(id).Capacity, 1)
-	for _, name := range cs.relations.namedBy[capacitySubject] {
+	for _, name := range cs.relations.namedBy[capacitySubject] { // These are all services that use capacity.
 		o := cs.Records[name]
 		if o == nil || o == r {
 			continue
@@ -165,6 +170,8 @@ func (cs *Constraints) countDependents(r *Record, id cluster.NodeID) (joining, l
 	for _, f := range cs.dependents(base) {
 		p := cs.PolicyOf(f)
 		together, apart := p.Required()
+		// together and apart name the services that f must, and must not, share a node with. barred reports whether
+		// one of its other conditions keeps f off the node.
 		barred := func(c resource.Condition) bool {
 			return c.Service != base && !cs.holds(c, id, countStarting, assumptions{}, nil)
 		}
@@ -235,7 +242,7 @@ func (cs *Constraints) Blocker(r *Record) *Record {
 			continue
 		case cs.index[f.Name] <= cs.index[r.Name]:
 			continue
-		case r.Task == record.TaskStop && f.HealthCheck.StopRetryAt != 0: // Its stop has failed; see revertStop.
+		case r.Task == record.TaskStop && f.HealthCheck.StopRetryAt != 0: // Its stop has failed, and is retried later.
 			continue
 		}
 		p := cs.PolicyOf(f)
@@ -380,7 +387,8 @@ func (cs *Constraints) Dependency(r *Record) (worst scheduler.Dependency, name s
 		if d == nil {
 			continue
 		}
-		neverOwned := d.Owner == 0 && d.LastOwner == 0 // All daemons may just have restarted.
+		// After a restart of all daemons, a service that has no owner on record may still be running somewhere.
+		neverOwned := d.Owner == 0 && d.LastOwner == 0
 		switch {
 		case d.State == api.ServiceStarted && cs.OwnerLost(d), neverOwned && cs.clones.MayRunUnseen(d):
 			worst, name = scheduler.DependencyUnknown, cmp.Or(name, x)

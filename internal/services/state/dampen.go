@@ -9,11 +9,13 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
-// An attribute that lasts until a boot can have a delay, which Pacemaker calls dampening. The delay belongs to the
-// name. Changes wait until no node has changed that attribute for so long, and then they all count at once. So a
-// router that falls silent for all nodes moves nothing, and a short silence stops nothing.
+// A node attribute is a named value, such as the number of routers that a node reaches, which can decide where
+// services run. A transient attribute, one that lasts until its node reboots, can have a delay, which Pacemaker calls
+// dampening. The delay is the same for all nodes. Changes wait until no node has changed that attribute for so long,
+// and then they all take effect ("count") at once. So a router that falls silent for all nodes moves nothing, and a
+// short silence stops nothing.
 
-// Dampen sets the delay of an attribute. If that is another one than before, the waiting changes count at once.
+// Dampen is the request to set the delay of an attribute. If the delay changes, the waiting changes count at once.
 // Without a name it only lets the waiting changes of all attributes count. The results are those of SetAttribute.
 type Dampen api.Dampen
 
@@ -38,7 +40,7 @@ func (at *Attributes) dampeningOf(name string) *dampening {
 	return nil
 }
 
-// dampen serves a Dampen.
+// dampen serves a Dampen. It returns api.ResultFail if too many attributes have a delay.
 func (at *Attributes) dampen(q Dampen) api.Result {
 	switch d := at.dampeningOf(q.Name); {
 	case q.Name == "":
@@ -68,6 +70,7 @@ func (at *Attributes) delayChange(q SetAttribute, c api.AttributeChange) bool {
 	if d == nil || q.Lifetime != api.UntilReboot {
 		return false
 	}
+	// A request without Dampened asks to count at once, in spite of the delay.
 	waits := q.Dampened && d.Seconds > 0
 	if waits && slices.Contains(d.Waiting, c) {
 		return true // an agent repeats its value in every check
@@ -77,6 +80,7 @@ func (at *Attributes) delayChange(q SetAttribute, c api.AttributeChange) bool {
 		d.Waiting = append(d.Waiting, c)
 		replaced = true
 	}
+	// The delay begins again whenever the queue has changed: by a new entry, or by the withdrawal of one.
 	if waits && replaced {
 		d.DueAt = at.now + d.Seconds + 1 // The extra second is there because now is rounded down.
 	}
@@ -107,7 +111,8 @@ func (at *Attributes) releaseDue() {
 	}
 }
 
-// DueAt returns when a RetryMsg is due for changes of attributes, in Unix seconds, or 0.
+// DueAt returns when the next waiting changes are due, in Unix seconds, or 0 if none wait. The state has no timers, so
+// a RetryMsg must be sent at that time.
 func (at *Attributes) DueAt() (due int64) {
 	for _, d := range at.dampenings {
 		if len(d.Waiting) > 0 {
@@ -117,7 +122,7 @@ func (at *Attributes) DueAt() (due int64) {
 	return due
 }
 
-// Dampenings returns the answer of api.Client.Dampenings.
+// Dampenings returns the delays and their waiting changes for the API, sorted by name.
 func (at *Attributes) Dampenings() []api.Dampening {
 	all := []api.Dampening{}
 	for _, d := range at.dampenings {

@@ -18,7 +18,12 @@ import (
 // with the last one that the primary has reported, and with each other.
 //
 // Each promotion begins a new timeline. A timeline is abandoned when a failover has left it or an administrator has
-// accepted its loss, and its commits then no longer count. Below, r is the service that promotes the database.
+// accepted its loss, and its commits then no longer count. Below, r is the record of the service that promotes the
+// database, and x is that of an instance, which is the database on one node.
+//
+// Besides the primary, two nodes may have been promoted. The claimant is the standby that other nodes may still regard
+// as synchronous, even if the primary has since given it up. The fallback is a node that confirms commits in its
+// place. A remote instance is never synchronous, and only an administrator promotes it.
 
 // maxAbandoned is how many timelines a Pair remembers. Ours: an instance that has missed more failovers needs a
 // rebuild.
@@ -47,7 +52,7 @@ func (ps *Pairs) setLastKnown(service string, p resource.Position) {
 	}
 }
 
-// Abandoned returns resource.Instance.Abandoned.
+// Abandoned returns the abandoned timelines. The agents may discard what these have beyond the primary's history.
 func (p Pair) Abandoned() []resource.Timeline {
 	all, _ := resource.ParseTimelines(p.AbandonedText) // a damaged list allows no rewind
 	return all
@@ -65,7 +70,7 @@ func (p Pair) Abandon(ends ...resource.Position) Pair {
 	return p
 }
 
-// instancesOf returns the instances whose synchronous resource a service promotes.
+// instancesOf returns the instances of the database that a service promotes.
 func (ps *Pairs) instancesOf(r *Record) []*Record { return ps.RecordsOf(ps.PolicyOf(r).Synchronous()) }
 
 // reachable reports whether an instance can be asked for its data, now or in a moment.
@@ -131,7 +136,9 @@ func (ps *Pairs) positionsAhead(r *Record, own resource.Position) (all []resourc
 	return all
 }
 
-// checkPrimary returns why the primary of the pair must not be promoted again now, or the zero value.
+// checkPrimary returns why the primary of the pair must not be promoted again now, or the zero value. id is that
+// primary. The order of the cases matters: data that contradict the record count even against an unchanged primary,
+// and only an administrator overrides them.
 func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	pair := ps.PairOf(r)
 	own := ps.positionOn(r, pair.Primary)
@@ -140,7 +147,7 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 	confirmed := r.Confirmed == id && r.LentTo == 0
 	unchanged := confirmed && r.Continuous == id
 	switch unread := ps.Unread(r); {
-	case r.Forced == id:
+	case r.Forced == id: // An administrator has allowed this promotion.
 		return api.Wait{}
 	case own != nil && !ps.containsLastKnown(r, own):
 		return ps.disagreement(r)
@@ -160,10 +167,11 @@ func (ps *Pairs) checkPrimary(r *Record, id cluster.NodeID) api.Wait {
 }
 
 // checkSavedPair returns what to wait for before the primary of a pair is promoted again, or the zero value. It is for
-// a pair that is only known from a disk, so that a newer one may exist (rule 4 of pair.go).
+// a pair that is only known from a disk, so that a newer one may exist. That is the case after the whole cluster has
+// lost its state.
 //
 // It proves nothing that the standby knows of no newer pair, because its record may be lost or old. Only its data show
-// whether it was promoted. The same goes for the fallback, which is a node that could take the standby's place.
+// whether it was promoted. The same goes for the fallback.
 func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 	pair := ps.PairOf(r)
 	standby, last := ps.positionOn(r, pair.Claimant()), ps.Settings.LastKnown(pair.Service)
@@ -175,7 +183,7 @@ func (ps *Pairs) checkSavedPair(r *Record, own resource.Position) api.Wait {
 			"which was the synchronous standby and may have been promoted since")
 	case pair.SyncStandby != "" && !ps.containsLastKnown(r, standby):
 		return ps.disagreement(r)
-	case fallbackUnseen && ps.receiptOf(r, pair.Claimant()).Node == 0:
+	case fallbackUnseen && ps.receiptOf(r, pair.Claimant()).Node == 0: // The claimant has not shown a saved pair.
 		return ps.waitForInstance(r, fallback, "which may have been promoted: "+pair.Claimant()+" has lost its record")
 	case own.Timeline() != last.Timeline() && ps.unseenNode(r) != "":
 		return ps.waitForInstance(r, ps.unseenNode(r),
@@ -254,7 +262,8 @@ func (ps *Pairs) acceptLoss(r *Record, node string) Pair {
 }
 
 // PositionToReach returns what the data of the owner must contain before it is promoted. switchover says that this is
-// the end of the old primary's data, and that the service can still go back there.
+// the end of the old primary's data, and that the service can still go back there. In a planned move, r.Origin is
+// that old primary. Otherwise it is 0.
 func (s *State) PositionToReach(r *Record) (p resource.Position, switchover bool) {
 	last := s.Settings.LastKnown(s.Pairs.PairOf(r).Service)
 	if r.Origin == r.Owner || !s.usable(s.Node(r.Origin)) {
@@ -320,7 +329,7 @@ func (ps *Pairs) sendersInstance(service string) (x, role *Record) {
 	if x.OwnerInstance != ps.from.Instance || ps.Promoters(service) == nil {
 		return nil, nil
 	}
-	return x, ps.Promoters(service)[0]
+	return x, ps.Promoters(service)[0] // A synchronous database has only one service that promotes it.
 }
 
 // forgetData resets the pairs of the clones that a new policy adds. It must be called before those clones get their

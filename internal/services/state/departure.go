@@ -20,6 +20,10 @@ import (
 //
 // Services may compete for a node, and the result then depends on which task or fencing ends first. So the departure
 // is played in several orders, and a gap in any of them counts.
+//
+// A task is the one piece of work that a service needs next, such as a start or a stop. A planner (run) plays tasks
+// and fencings to their end. A clone is a service with one instance on each of several nodes, and a role is a service
+// that promotes one of them, such as the primary of a database.
 
 // Depart plays the departure of some nodes on a copy of the state, at the Unix time now. It is the part of whatif.Ask
 // that is about services. What cannot be played is a gap.
@@ -55,6 +59,7 @@ type playOrder struct {
 // has failed before may end either way, and its success can displace another service.
 func (s *State) variants(d whatif.Departure) []playOrder {
 	all := s.otherOrders(d)
+	// Suspects are the nodes where a service has failed before.
 	if !slices.ContainsFunc(s.OrderedRecords(), func(r *Record) bool { return len(r.Suspects) > 0 }) {
 		return all
 	}
@@ -69,9 +74,9 @@ func (s *State) variants(d whatif.Departure) []playOrder {
 type earlyEnd uint8
 
 const (
-	notEarly   earlyEnd = iota
-	inOldRing           // A service may then be handed to a node that has failed.
-	beforeView          // The new ring has formed, and no node may be given a service yet.
+	notEarly   earlyEnd = iota // They end afterwards.
+	inOldRing                  // They end before corosync notices, so a failed node may be given a service.
+	beforeView                 // They end when the new ring has formed, but no node may be given a service yet.
 )
 
 // lossOrders returns the orders for the failure of some nodes, the zero value first. busy says that there are tasks.
@@ -106,18 +111,19 @@ func (s *State) otherOrders(d whatif.Departure) (all []playOrder) {
 	if len(moving) < 2 {
 		return nil
 	}
+	// Services compete if one wants a node to itself, or if several use up the capacity of nodes.
 	competing := s.Policy.anyExclusive() || len(s.dependents(capacitySubject)) >= 2
 	if !competing {
 		return nil
 	}
 	all = []playOrder{{reversed: true}}
 	switch {
-	case len(s.Records) >= crowd:
+	case len(s.Records) >= crowd: // With so many services, each play is too slow for more orders.
 		return all
 	case d.Kind == whatif.NodeLoss:
 		busy := slices.ContainsFunc(moving, func(r *Record) bool { return r.Task != record.NoTask })
 		return lossOrders(len(d.Nodes), busy)[1:] // The first is the zero value, which Depart plays anyway.
-	case len(moving) == 2:
+	case len(moving) == 2: // Two services have no other order.
 		return all
 	}
 	for _, r := range moving[:min(len(moving), maxSlowest)] {
@@ -126,6 +132,7 @@ func (s *State) otherOrders(d whatif.Departure) (all []playOrder) {
 	return all
 }
 
+// departInOrder plays a departure once, and compares the result with s.
 func (s *State) departInOrder(d whatif.Departure, now int64, order playOrder) whatif.Forecast {
 	run, err := s.newPlanner(now)
 	if err != nil {
@@ -167,8 +174,8 @@ func unknownForecast(err error) whatif.Forecast {
 	return whatif.Forecast{Gaps: []whatif.Gap{{Topic: whatif.OfState, Text: text}}}
 }
 
-// Imagine returns the whatif.Cluster.Schedule of a cluster that has just started with all its nodes. A role is left
-// out there, because it waits for its first primary.
+// Imagine returns Depart for a cluster that exists only as a configuration, as if it had just started with all its
+// nodes. The forecasts leave roles out, because those would still be waiting for their first primary.
 func Imagine(conf *config.Config, set *resource.Set) func(whatif.Departure) whatif.Forecast {
 	const anyTime = 1 << 30
 	start := sync.OnceValues(func() (*State, error) { return Simulate(NewPolicy(conf, set), Scenario{}, anyTime) })
@@ -224,7 +231,7 @@ func (j *departureComparison) forecast() (f whatif.Forecast) {
 		}
 		gap = cmp.Or(gap, j.blockedCommits(r))
 		gap.Topic, gap.Service = whatif.OfService, j.before.PolicyOf(r).BaseName()
-		repeated := len(f.Gaps) > 0 && f.Gaps[len(f.Gaps)-1] == gap
+		repeated := len(f.Gaps) > 0 && f.Gaps[len(f.Gaps)-1] == gap // The instances of a clone give the same gap.
 		if gap.Text != "" && !repeated {
 			f.Gaps = append(f.Gaps, gap)
 		}
@@ -248,6 +255,7 @@ func (j *departureComparison) effectOn(r *Record) (e whatif.Effect, concerned bo
 	switch {
 	case r.Removed, r.StopsForGood():
 		return e, false
+	// Indirect means that its own node stays. The departure is to blame only if the service would be up without it.
 	case e.Indirect && neverArrives:
 		otherwise := j.undisturbed().Records[r.Name]
 		return e, otherwise != nil && isUp(otherwise.State)
@@ -265,7 +273,7 @@ func (j *departureComparison) gapOf(r *Record, e whatif.Effect) whatif.Gap {
 	switch {
 	case e.From == "" || e.Stays:
 		return whatif.Gap{}
-	case e.IsInstance && p.Sensor:
+	case e.IsInstance && p.Sensor: // A sensor only pings, and its loss is no fault.
 		return whatif.Gap{}
 	case e.IsInstance && slices.ContainsFunc(j.before.RecordsOf(p.InstanceOf), runs):
 		return whatif.Gap{}
@@ -278,7 +286,7 @@ func (j *departureComparison) gapOf(r *Record, e whatif.Effect) whatif.Gap {
 	case host.ID != r.Owner && j.before.Pairs.unfit(r, host.ID):
 		return whatif.Gap{Text: "the synchronous standby of " + r.ShortName() + " could not be promoted"}
 	}
-	return whatif.Gap{Text: host.doubtAbout(r)}
+	return whatif.Gap{Text: host.doubtAbout(r)} // The text is "" if the node is ready for the service.
 }
 
 // whyDown says why a service would run nowhere.
@@ -341,7 +349,7 @@ func (j *departureComparison) blockedCommits(r *Record) whatif.Gap {
 		if pairs.isRemote(r, n.Name) {
 			return false // A remote instance never becomes the synchronous standby.
 		}
-		return n.ID == r.Owner || pairs.Follows(r, n.ID)
+		return n.ID == r.Owner || pairs.Follows(r, n.ID) // A primary that has handed over becomes a standby.
 	})
 	witnesses := slices.DeleteFunc(strings.Fields(promise.Nodes), func(name string) bool {
 		return !j.after.NodeNamed(name).Alive()

@@ -17,13 +17,16 @@ import (
 //     start it.
 //   - If the owner offers to be fenced for that failed stop, the state declines.
 //
-// A fault of the service's storage ends this protection, because the stop cannot have caused that fault. A role is a
-// service that promotes the instance of a clone on its node.
+// A fault of the service's storage ends this protection, because the stop cannot have caused that fault.
+//
+// HealthCheck.Disrupted marks the service until it works again, while Revertible marks only its present stop. An
+// instance is the copy of a clone on one node, and a role is a service that promotes the instance on its own node.
 
-// stopRetryPause is for how many seconds a stop that was reverted is not tried again. It is record.RetryAfter.
+// stopRetryPause is for how many seconds a stop that was reverted is not tried again.
 var stopRetryPause = int64(record.RetryAfter.Seconds())
 
-// recoveryFor returns the policy for a failure of a service. own is that of the resource that has failed, or "".
+// recoveryFor returns the recovery policy for a failure of a service. own is the policy of the resource that has
+// failed, or "" if it has none. A disrupted service is only restarted or relocated.
 func (s *Store) recoveryFor(r *Record, own string) recovery {
 	policy := s.PolicyOf(r).recovery(own)
 	if r.HealthCheck.Disrupted && policy != recoverRelocate {
@@ -94,7 +97,8 @@ func (lc *lifecycle) revertFailed(r *Record) {
 // the service is marked as disrupted too.
 func (ev *evaluator) stopForPrerequisite(r *Record) {
 	p := ev.PolicyOf(r)
-	together, _ := p.Required()
+	together, _ := p.Required() // These must run on the same node. The second list has those that must not.
+	// forCheck says that one of the services that r needs was stopped for its health check, or is failing it.
 	forCheck := slices.ContainsFunc(slices.Concat(p.Depend, together), func(base string) bool {
 		return slices.ContainsFunc(ev.RecordsOf(base), func(x *Record) bool {
 			if on := ev.PolicyOf(x).InstanceOn; on != 0 && on != r.Owner {

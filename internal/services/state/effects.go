@@ -10,14 +10,16 @@ import (
 	"github.com/haobox/haobox/internal/services/record"
 )
 
-// Effects are what the applied messages leave for the nodes to do. Each node picks what concerns it.
+// Effects are what the applied messages leave for the nodes to do. Every node applies the same messages to the
+// replicated state, so all get the same effects, and each picks what concerns it. The owner of a service is the node
+// that runs it.
 type Effects struct {
 	Logs    []LogLine
 	Replies []Reply
 	Changes []ServiceChange
 	// Moves are the requests that owners should send once the next node has validated the service.
 	Moves []ServiceRequest
-	// Notices are for the agents of instances.
+	// Notices ask the running instances of clones to call their agents' action notify.
 	Notices []Notice
 	// ToFence is the service whose owner must have itself fenced for hardrecovery, or nil.
 	ToFence *Record
@@ -28,11 +30,12 @@ type Effects struct {
 	// NoneAffected says that the last message has affected no service, apart from those in Resigned. That is
 	// common: every member reports each view and each node that is off.
 	NoneAffected bool
-	// Refreshed are the services whose refreshes have ended with a decision.
+	// Refreshed are the services for which all nodes have been probed, and whose records now reflect the answers.
 	Refreshed []*Record
 	// Confirmed are the failed stops that administrators have ended with Disable.Force.
 	Confirmed []ConfirmedStop
-	// Resigned are the services whose successors have resigned with the last message.
+	// Resigned are the services whose successors have given up that role with the last message. A successor is the
+	// node that may start a service as soon as its owner is proven off.
 	Resigned []*Record
 }
 
@@ -70,17 +73,18 @@ type Reply struct {
 // ServiceChange is a change of a service. Old is the zero value for a new service, and New for a removed one.
 type ServiceChange struct{ Old, New record.Service }
 
-// maxReason bounds the reason of a failure in bytes, ours: a few lines of a terminal.
+// maxReason bounds the reason of a failure in bytes. Our choice: a few lines of a terminal.
 const maxReason = 300
 
-// OneLine makes one short line of what an agent printed: without control characters,
-// and of valid text, for terminals, XML and logs.
+// OneLine turns an agent's output into one short line of valid UTF-8 without control characters, which is safe for
+// terminals, XML and logs.
 func OneLine(s string) string { return clip(s, maxReason) }
 
 // Paragraph is OneLine with room for some sentences.
 func Paragraph(s string) string { return clip(s, 2*maxReason) }
 
-// clip leaves out the middle of a long text, because an error ends with what to do.
+// clip makes one printable line of at most limit bytes. It cuts out the middle and keeps a third for the end, because
+// an error message often ends with the remedy.
 func clip(s string, limit int) string {
 	s = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(s, "?"),
 		func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")

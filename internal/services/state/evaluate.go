@@ -18,6 +18,10 @@ import (
 //     then calls reconsider for it.
 //   - PassOver marks a node if the service prefers it, but an administrator or a failure has put the service
 //     elsewhere. The service does not move there until the node's rating changes.
+//   - A failback that needs a stop happens only after the new node has validated the service. With notYetValidated,
+//     lifecycle.failBack only asks for that check.
+//   - ev.cause is the text that the following decisions name as their cause, in "haobox why".
+//   - Placer.Place(r, 0).Node is where a service would start now if no request names a node, or 0 if there is none.
 
 // evaluator looks at all services after something outside of them has changed, such as a node, an attribute or
 // another service. It starts, moves or stops those that are no longer where the policy wants them. It leaves a
@@ -42,7 +46,7 @@ const (
 )
 
 // placeServices starts and moves services after the availability of the node id has changed. id is 0 if the cause
-// concerns no single node. Each service sees where those before it have gone. As in rgmanager, such a change also ends
+// concerns no single node. Each service sees where those before it have gone. As in RHEL 6, such a change also ends
 // a stop that a person has asked for.
 func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 	up := change == mayTakeServices
@@ -53,7 +57,7 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 	if !slices.ContainsFunc(ev.Nodes, ev.usable) && !ev.loading() {
 		return // No node can take a service, and none is about to.
 	}
-	if ev.Policy.Central {
+	if ev.Policy.Central { // The administrator's event scripts come first, and may rule out the default policy.
 		final := ev.scripts.runTriggers(trigger{Class: classNode, NodeID: int(id), NodeState: nodeStateNumber(up)})
 		if final {
 			return
@@ -69,7 +73,7 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 			continue
 		case r.State == api.ServiceStopped:
 			ev.lifecycle.startIfPossible(r)
-		case !up || ev.PolicyOf(r).InstanceOf != "":
+		case !up || ev.PolicyOf(r).InstanceOf != "": // No node has become better, or it is an instance.
 			continue
 		case ev.onStandbyNode(r):
 			ev.lifecycle.moveAway(r)

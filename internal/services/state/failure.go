@@ -15,25 +15,30 @@ import (
 //
 // A streak is the number of failures in a row on one node. When it reaches its limit, the service leaves that node. A
 // round tries each node once, and is followed by a pause that grows from round to round.
+//
+// A part of a service can fail by itself, as an independent subtree. The size of a failure is the number of critical
+// resources that it concerns, which are those without which the service counts as down.
 
-// HoldTime is how long after a start or a repair the checks must still pass for it to have held. Ours: twice the
+// HoldTime is how long after a start or a repair the checks must still pass for it to have held. Our choice: twice the
 // time after which Nomad takes a task to be healthy.
 const HoldTime = 20 * time.Second
 
 const (
-	// usualStreak is the failure at which a service leaves a node where nothing holds. Ours: Pacemaker's most common
+	// usualStreak is the streak at which a service leaves a node. Our choice: Pacemaker's most common
 	// migration-threshold. A limit in cluster.conf raises it, up to longestStreak.
 	usualStreak   = 3
 	longestStreak = 10
-	// backoffRounds is the round from which on changes of other services no longer end a pause. Ours.
+	// backoffRounds is the number of failed rounds after which a change of another service, or of a promotion score,
+	// no longer shortens the pause. Our choice.
 	backoffRounds = 3
 )
 
 // Failures compares the fail counts of the services with their limits, and derives the back-off from them. It starts
-// and stops nothing.
+// and stops nothing. The Journal gives it the records of the services and the log of decisions.
 type Failures struct{ *Journal }
 
-// streakLimit returns the failure in a row at which a service leaves its node.
+// streakLimit returns the streak at which a service leaves its node. cluster.conf may allow a number of restarts, for
+// the service (MaxRestarts) or for one of its subtrees (OwnRestarts). The service then leaves at the next failure.
 func (fs *Failures) streakLimit(r *Record) int {
 	p := fs.PolicyOf(r)
 	return min(max(usualStreak, p.MaxRestarts+1, p.OwnRestarts+1), longestStreak)
@@ -55,13 +60,15 @@ func (fs *Failures) worseNodes(r *Record, size uint16) (all []cluster.NodeID) {
 	return all
 }
 
-// LastChance reports whether the next failure of a resource on its present node is no longer repaired in place.
+// LastChance reports whether the next failure of the resource culprit would reach the limit on the service's present
+// node, so that it would no longer be repaired in place.
 func (fs *Failures) LastChance(service, culprit string) bool {
 	r := fs.Records[service]
 	return r != nil && r.FailuresOf(r.Owner, culprit)+1 >= fs.streakLimit(r)
 }
 
-// giveUpOn leaves a node out of this round, because the service does not hold there.
+// giveUpOn leaves a node out of this round, because the service does not hold there. It logs that, and makes it the
+// cause that the next decisions name.
 func (fs *Failures) giveUpOn(r *Record, id cluster.NodeID) {
 	r.GiveUpOn(id)
 	fs.cause = fmt.Sprintf("%s has failed %d times in a row on %s", r.Name, r.StreakOn(id), fs.NodeName(id))
@@ -76,8 +83,10 @@ func ordinal(r *Record) string {
 	return fmt.Sprintf(" (failure %d)", r.Failures)
 }
 
-// FailuresOf returns what people are shown of the failures of a service. now is in Unix seconds.
+// FailuresOf returns what people are shown of the failures of a service. That is nothing once they are old, unless
+// they keep repeating or have disabled the service. now is in Unix seconds.
 func (fs *Failures) FailuresOf(r *Record, now int64) api.Failures {
+	// A sensor has only ping resources. It is meant to fail for as long as its target is silent.
 	repeats := r.Repeats() && !fs.PolicyOf(r).Sensor
 	disabled := r.State == api.ServiceDisabled && len(r.FailedOn) > 0
 	recent := now-r.FailedAt < int64(api.FailureMemory.Seconds())

@@ -16,12 +16,16 @@ import (
 //  1. The owner reports the failure with CodeFence, which is its offer to be fenced.
 //  2. The state accepts if another node can take over, or if another service waits for that stop (fencingHelps).
 //  3. The node then counts as failed (fenceOwner). Its services wait until it is off, or has joined again.
+//
+// A Record is the replicated state of one service, and its owner is the node that runs it. A member of the group is
+// "joined" while it accepts tasks. A successor is a node that may start a service as soon as its owner is proven off.
 
 // fencingHelps reports whether the offer of an owner should be accepted. Only one offer is accepted at a time. A
 // second node has made its offer on the assumption that the first one still votes, so fencing both could cost the
 // quorum.
 func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	stopEnded := m.Kind == ReportDone && r.Task == record.TaskStop
+	// A stop that can be reverted leaves the service with its owner, so its failure needs no fencing.
 	failedStop := stopEnded && !pl.mayRevertStop(r)
 	checkEnded := m.Kind == ReportCheckFailed && r.Task == record.NoTask
 	failedCheck := checkEnded && pl.recoveryFor(r, m.Recovery) == recoverFence
@@ -39,7 +43,8 @@ func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	if failedStop {
 		return pl.constraints.stopIsAwaited(r)
 	}
-	// The policy is about the node, and not only about this service.
+	// The policy distrusts the whole node. So the fencing also helps if another of its services could go on elsewhere.
+	// Instances of a clone do not count, because they are bound to their node.
 	return slices.ContainsFunc(pl.OrderedRecords(), func(o *Record) bool {
 		if o.Owner != r.Owner || pl.PolicyOf(o).InstanceOf != "" {
 			return false
@@ -48,8 +53,8 @@ func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	})
 }
 
-// cancelStartsBeside takes back the starts that wait on a node where r runs and will not give way: it could not be
-// stopped there, or a successor has started it.
+// cancelStartsBeside takes back the pending starts on the node id of services that must not share a node with r. It is
+// for an r that will not leave that node: it could not be stopped there, or a successor has started it.
 func (lc *lifecycle) cancelStartsBeside(r *Record, id cluster.NodeID) {
 	conflicting := lc.dependentsOf(r)
 	_, apart := lc.PolicyOf(r).Required()
@@ -84,6 +89,7 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 			r.Name, n.Name, phrase.Duration(ban))
 	}
 	n.Joined = false // The node gets no more tasks, and each of its services counts as having lost its owner.
+	// SoleAffected is cleared, because this decision concerns all services of the node, and not only r.
 	lc.out.SoleAffected, lc.out.ToFence = nil, r
 	if r.Task == record.NoTask { // A check has failed. Otherwise a stop has.
 		lc.cause = "status check of " + r.Name + " failed" + lc.agentReason

@@ -13,8 +13,9 @@ import (
 // that: whether to fail over from a stalled disk, and which standbys may serve readers.
 //
 // A failover helps only if the standby's disk works while the primary's does not. So each stall gets a number, and the
-// check of the standby repeats the number of the stall during which it has written to its disk. Below, r is the
-// service that promotes the database, and x is an instance.
+// check of the standby repeats the number of the stall during which it has written to its disk. Below, x is the
+// record of an instance. Except in readsStale, r is that of the service that promotes the database: r.Owner is the
+// primary's node, and Synchronous() of its policy names the clone with the instances.
 
 // HealthMsg sets Record.Health of the sender's instance of a clone.
 type HealthMsg struct {
@@ -24,8 +25,9 @@ type HealthMsg struct {
 	Stall uint64 `cbor:"3,keyasint,omitempty"`
 }
 
-// Stall returns a number for the present stall of a primary's disk, or 0 if there is none. It changes when the disk of
-// another instance stalls too.
+// Stall returns a number for the present stall of a primary's disk, or 0 if there is none. r.Stalls counts the
+// stalls of all instances, so the number changes when the disk of a standby stalls too. What that standby has written
+// before then no longer counts.
 func (ps *Pairs) Stall(r *Record) uint64 {
 	x := ps.RecordOn(ps.PolicyOf(r).Synchronous(), r.Owner)
 	if r.State != api.ServiceStarted {
@@ -73,7 +75,8 @@ func (ps *Pairs) stale(service string, id cluster.NodeID) bool {
 
 // readsStale reports whether the required condition c would make the service r read from a stale standby on a node.
 // Two kinds of service are exempt: an instance of a clone has no other node to go to, and the service that promotes
-// the database brings the standby up to date.
+// the database brings the standby up to date. A negated condition (c.Not) keeps r away from the database, so r reads
+// nothing.
 func (ps *Pairs) readsStale(r *Record, c resource.Condition, id cluster.NodeID) bool {
 	p := ps.PolicyOf(r)
 	if c.Not {
@@ -85,7 +88,8 @@ func (ps *Pairs) readsStale(r *Record, c resource.Condition, id cluster.NodeID) 
 	return ps.stale(c.Service, id)
 }
 
-// applyHealth takes a HealthMsg.
+// applyHealth records the health of the sender's instance. If that changes whether the instance is stale, the services
+// that depend on the clone are placed again. It ignores a message about an instance that the sender does not run.
 func (ps *Pairs) applyHealth(m HealthMsg) {
 	x, r := ps.sendersInstance(m.Service)
 	if x == nil {

@@ -20,15 +20,18 @@ import (
 // the service, and results from an earlier series are ignored. A start is unproven until the check has first passed.
 //
 // This file records the results. healthrecovery.go chooses the remedies, which are restarts and moves.
+//
+// r.HealthState is the state in the owner's last report. A service without a configured check is judged by whether its
+// sockets listen, but is never restarted for that. A role is a service that promotes an instance of a clone.
 
 // maxPeers is how many nodes try a service from outside. Ours: with two, a fault of one of them is not the service's.
 const maxPeers = 2
 
 // HealthPolicy is what decisions need to know of a service's health check.
 type HealthPolicy struct {
-	// Check is resource.HealthCheck.String, which is "" if no check is configured.
+	// Check describes the configured check, or is "" if there is none.
 	Check string `cbor:"1,keyasint,omitempty"`
-	// Port is resource.HealthCheck.Port.
+	// Port is the TCP port at which the check asks the service. It is 0 for a command, or a URL of another host.
 	Port uint16 `cbor:"2,keyasint,omitempty"`
 	// Peer says that the service has an address, which other nodes try.
 	Peer bool `cbor:"3,keyasint,omitempty"`
@@ -36,9 +39,9 @@ type HealthPolicy struct {
 	IgnoreSockets bool `cbor:"4,keyasint,omitempty"`
 	// Sum is a checksum of the check and of the resources. A result says nothing about a service with another one.
 	Sum uint32 `cbor:"5,keyasint,omitempty"`
-	// TuningSum is one of the tuningAttributes, which Sum leaves out.
+	// TuningSum is a checksum of the tuningAttributes, which Sum leaves out.
 	TuningSum uint32 `cbor:"6,keyasint,omitempty"`
-	// Liveness is resource.HealthCheck.Liveness.
+	// Liveness says that a failing check leads to a recovery even if the server answers.
 	Liveness bool `cbor:"7,keyasint,omitempty" since:"9"`
 }
 
@@ -95,7 +98,7 @@ func (s *Store) Watched(r *Record) bool {
 	return s.runningOnOwner(r) && !s.Unmanaged(r) && !r.Removed
 }
 
-// Of returns what people and commands are told.
+// Of returns the health of a service as the status shows it.
 func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
 	p, h := hc.PolicyOf(r).Health, &r.HealthCheck
 	out := api.ServiceHealth{Check: p.Check, Ports: h.Report.Ports, Page: h.Report.Page, PageOK: h.Report.PageOK}
@@ -114,6 +117,8 @@ func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
 		out.ReportOnly = hc.onlyReports(r)
 		out.BackingOff = hc.mayRecover(r) && h.Recovery.BackOffUntil != 0
 	}
+	// One peer that reaches the service makes it reachable. It is unreachable only if all peers fail, and at least one
+	// of them conclusively. While a peer has yet to report, the result is pending.
 	for _, id := range hc.Peers(r) {
 		switch seen := h.PeerReport(id); {
 		case seen.State == api.HealthPassing:
@@ -172,7 +177,7 @@ func (hc *HealthChecks) Peers(r *Record) (ids []cluster.NodeID) {
 	return ids
 }
 
-// apply takes a report about the present series.
+// apply takes a report about the present series. hc.from is its sender.
 func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 	if hc.from.Node != r.Owner {
 		hc.applyPeer(r, report)
@@ -199,7 +204,7 @@ func (hc *HealthChecks) apply(r *Record, report healthcheck.Report) {
 	case report.State == api.HealthPassing && wasFailing:
 		hc.cause = r.Name + " is serving again on " + owner
 		hc.explain(r, platform.LevelNotice, "it is serving again")
-		if !r.Lack.Retried {
+		if !r.Lack.Retried { // While failed subtrees wait to be started again, the reason of the failure stays.
 			r.ForgetReason()
 		}
 	case report.State == api.HealthFailing && check == "":
@@ -238,7 +243,8 @@ func (hc *HealthChecks) failure(r *Record) string {
 }
 
 // endStart ends an unproven start when the check has passed, has failed or is no longer run. It then answers the
-// request for the start, and lets the dependents start. It reports whether it did. The service must have no task.
+// request for the start, and lets the dependents start. It reports whether it did. The service must have no task, that
+// is, no start, stop or other work may be under way.
 func (hc *HealthChecks) endStart(r *Record) bool {
 	start := r.HealthCheck.Start
 	if !start.Waiting {
@@ -280,8 +286,9 @@ func (pl *Placer) unlikelyToServe(r *Record, id cluster.NodeID) bool {
 // whose check may need the promotion.
 func (cs *Constraints) unprovenPrerequisite(r *Record) *Record {
 	p := cs.PolicyOf(r)
-	together, _ := p.Required()
+	together, _ := p.Required() // These must run on the same node as r.
 	for _, base := range slices.Concat(p.Depend, p.After, together) {
+		// base may be a clone, with a record for each instance. One that passes its check is enough.
 		var awaited *Record
 		passing := false
 		for _, x := range cs.RecordsOf(base) {
@@ -322,6 +329,7 @@ func (cs *Constraints) needsUnhealthyInstance(r *Record, c resource.Condition, i
 	case !x.HealthCheck.Start.Waiting && !x.HealthCheck.Recovery.Active:
 		return false
 	}
+	// Look for a passing instance on a node where r may run, and where all its required conditions hold.
 	return slices.ContainsFunc(cs.RecordsOf(c.Service), func(o *Record) bool {
 		if o == x || o.HealthState != api.HealthPassing {
 			return false

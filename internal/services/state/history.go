@@ -16,10 +16,12 @@ const MaxHistory = 2000
 type Decision struct {
 	// Serial numbers the decisions of the cluster from 1, without gaps.
 	Serial uint64 `json:"serial" cbor:"1,keyasint,omitempty"`
-	// At is the time of the message that led to it, in Unix seconds by the sender's clock. It may go backward.
+	// At is the time of the message that led to it, in Unix seconds of the cluster time as the sender had it. It may
+	// go backward.
 	At int64 `json:"at" cbor:"2,keyasint,omitempty"`
 	// ReceivedAt is the same moment by the clock of this node, in Unix milliseconds. It is not replicated: the
-	// executor sets it in copies. It is 0 if this process was not there, or the clocks differ by a second.
+	// executor sets it in copies. It is 0 if this process was not running then, or if the time is more than a second
+	// away from At.
 	ReceivedAt int64 `json:"-" cbor:"-"`
 	// Service is "type:name".
 	Service string `json:"service" cbor:"3,keyasint,omitempty"`
@@ -39,8 +41,9 @@ type Decision struct {
 	Conditions []string `json:"conditions,omitempty" cbor:"10,keyasint,omitempty"`
 }
 
-// Verdict says in words what became of a candidate. The node that was taken was
-// not always the best one: a person or the recovery policy may have named it.
+// Verdict says in words what became of a candidate. The chosen node is reported as fitting even if the scheduler
+// preferred another one, because a person or the recovery policy may have named it. Any other node that fits is then
+// the next choice.
 func (d *Decision) Verdict(c scheduler.Candidate) string {
 	switch {
 	case c.Node == d.Node && c.Eligible():
@@ -58,22 +61,16 @@ func (d *Decision) Verdict(c scheduler.Candidate) string {
 
 // addDecision adds a decision to the history. One that only repeats why nothing can be done is left out.
 func (j *Journal) addDecision(d Decision) {
-	const lookBack = 64 // how many recent decisions are searched for the last one about the service
-	if d.From == d.To && d.Node == 0 {
-		for i := len(j.history) - 1; i >= 0 && i >= len(j.history)-lookBack; i-- {
-			if h := &j.history[i]; h.Service == d.Service {
-				sameStates := h.From == d.From && h.To == d.To
-				if sameStates && h.Why == d.Why {
-					return
-				}
-				break
-			}
-		}
+	waits := d.From == d.To && d.Node == 0
+	if waits && j.repeatsLastDecision(&d) {
+		return
 	}
-	if r := j.Records[d.Service]; r != nil && j.PolicyOf(r).Sensor {
-		if r.Owner == 0 && r.RetryAt != 0 {
-			return // A failing ping service is retried every few seconds, and would push all else out of the history.
-		}
+	// A sensor is a service with only ping resources. While it fails, it is retried every few seconds, which would
+	// push all else out of the history.
+	r := j.Records[d.Service]
+	isSensor := r != nil && j.PolicyOf(r).Sensor
+	if isSensor && r.Owner == 0 && r.RetryAt != 0 {
+		return
 	}
 	j.nameConditions(&d)
 	j.LastDecision++
@@ -85,7 +82,20 @@ func (j *Journal) addDecision(d Decision) {
 	}
 }
 
-// nameConditions sets Decision.Conditions, and leaves out the nodes that an instance does not belong to.
+// repeatsLastDecision reports whether the last decision about the same service has the same states and reason as d.
+func (j *Journal) repeatsLastDecision(d *Decision) bool {
+	const lookBack = 64 // how many recent decisions are searched for the last one about the service
+	for i := len(j.history) - 1; i >= 0 && i >= len(j.history)-lookBack; i-- {
+		last := &j.history[i]
+		if last.Service == d.Service {
+			return last.From == d.From && last.To == d.To && last.Why == d.Why
+		}
+	}
+	return false
+}
+
+// nameConditions sets Decision.Conditions. It also drops the candidates that say nothing: an instance of a clone
+// belongs to one node, so the verdict on all others is scheduler.OtherInstance.
 func (j *Journal) nameConditions(d *Decision) {
 	d.Candidates = slices.DeleteFunc(slices.Clone(d.Candidates), func(c scheduler.Candidate) bool {
 		return c.Verdict == scheduler.OtherInstance
@@ -95,11 +105,11 @@ func (j *Journal) nameConditions(d *Decision) {
 	}
 	for i, c := range d.Candidates {
 		d.Conditions = append(d.Conditions, j.conditionOf(d.Service, c))
-		d.Candidates[i].Condition = 0 // a snapshot has only the words
+		d.Candidates[i].Condition = 0 // A snapshot does not carry this number, and all members must have the same.
 	}
 }
 
-// amendDecision adds to the reason of a decision of this moment.
+// amendDecision appends text to the reason of a decision that was added while applying the present message.
 func (j *Journal) amendDecision(serial uint64, text string) {
 	for i := len(j.history) - 1; i >= 0 && j.history[i].Serial >= serial; i-- {
 		if j.history[i].Serial == serial {

@@ -30,9 +30,11 @@ type Journal struct {
 	agentReason string
 	// out collects the effects until TakeEffects.
 	out Effects
-	// changesSeen is how many of out.Changes central processing has looked at.
+	// changesSeen is how many of out.Changes were already passed to the administrator's event scripts, in the mode
+	// "central processing".
 	changesSeen int
-	// dirty has the services that settle has yet to reconsider. It is empty between two messages.
+	// dirty has the services whose placement has yet to be reconsidered. State.settle does that at the end of each
+	// message, so it is empty between two messages.
 	dirty map[*Record]staleness
 	// onUpdate is called after each change of a service.
 	onUpdate func(r *Record, old record.Service)
@@ -59,7 +61,8 @@ func (j *Journal) reply(to record.Requester, a Reply) {
 	j.out.Replies = append(j.out.Replies, a)
 }
 
-// replyToRequester answers the request that a service is serving, if there is one.
+// replyToRequester answers the request that a service is being started or stopped for, if there is one, and forgets
+// that request.
 func (j *Journal) replyToRequester(r *Record, res api.Result) {
 	j.replyWithReason(r, res, r.FailureReason)
 }
@@ -92,18 +95,20 @@ func (j *Journal) log(at cluster.NodeID, level slog.Level, r *Record, format str
 	j.out.Logs = append(j.out.Logs, n)
 }
 
-// logNode is log about another node.
+// logNode is like log, for a line that concerns a node instead of a service. about is that node.
 func (j *Journal) logNode(at, about cluster.NodeID, level slog.Level, format string, args ...any) {
 	j.log(at, level, nil, format, args...)
 	j.out.Logs[len(j.out.Logs)-1].About = about
 }
 
-// event describes the present message to a transition of a record.
+// event returns what a method of a record needs to know about the present message. The record calls Changed when it
+// has changed.
 func (j *Journal) event() record.Event {
 	return record.Event{Now: j.now, Version: j.Version, Cause: j.cause, Changed: j.changed}
 }
 
-// changed publishes the change of a record, and passes it on to all that it concerns.
+// changed publishes the change of a record, and passes it on to all that it concerns. oldHost is the node whose load
+// the service counted toward before, or 0.
 func (j *Journal) changed(r *Record, old record.Service, oldHost cluster.NodeID) {
 	j.moveLoad(r, oldHost)
 	if old != r.Service {
@@ -145,7 +150,7 @@ func (j *Journal) markDirty(what staleness, records ...*Record) {
 	}
 }
 
-// markDependents passes a change of a service on to those that it concerns.
+// markDependents marks the services whose placement may be affected by a change of the state or the owner of r.
 func (j *Journal) markDependents(r *Record, old record.Service) {
 	if old.State == r.State && old.Owner == r.Owner {
 		return
@@ -160,7 +165,8 @@ func (j *Journal) markDependents(r *Record, old record.Service) {
 	if r.Owner != 0 || old.Owner == 0 {
 		return
 	}
-	// The service has just left its node. That frees its capacity, and its place among a limited number of instances.
+	// The service has just left its node. If it uses capacity, that is now free for all others that use any, which are
+	// listed under capacitySubject. If its clone has a limited number of instances, another one may start.
 	for _, o := range j.dependents(capacitySubject) {
 		if len(p.Uses) > 0 && o != r {
 			j.markDirty(mayBeUnblocked, o)

@@ -18,6 +18,8 @@ import (
 //     left. A node where the service has failed stays under suspicion until the service has worked there again.
 //   - An independent subtree is a part of a service that may fail while the rest keeps running. A lack lists those
 //     that are not running.
+//   - A successor is a node that was appointed in advance to start a service as soon as its owner is proven off.
+//   - A decision is an entry in the history that "haobox why" prints. It names lc.cause as the event that led to it.
 
 // lifecycle is the state machine of a single service. It assigns tasks to the owner, takes their results, and applies
 // the recovery policy. Between two messages, it leaves each record in one of the combinations that Record lists. A
@@ -32,7 +34,9 @@ type lifecycle struct {
 	scripts     *eventScripts
 }
 
-// start gives a service to a node, unless it must stay disabled or has to be probed for first.
+// start gives a service to a node. It does not if the service must stay disabled, may still be running after a failed
+// stop, or is a virtual machine that the nodes have to look for first. why and all, the scheduler's verdicts on the
+// nodes, only go into the decision.
 func (lc *lifecycle) start(r *Record, id cluster.NodeID, why string, all []scheduler.Candidate) {
 	disabled := lc.keepDisabled(r)
 	if disabled {
@@ -76,8 +80,8 @@ func (lc *lifecycle) stop(r *Record, next record.AfterStop) {
 func (lc *lifecycle) stopToRecover(r *Record, next record.AfterStop, policy string) {
 	lc.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
 	r.BeginRecovery(lc.event(), next, policy)
-	// A disrupted service was stopped for a health check, and has not worked since. If this stop fails, it must be
-	// reverted like that one. BeginRecovery has cleared the mark for that, and Disrupt sets it again.
+	// A disrupted service was stopped for a health check, and has not worked since. If this stop fails, the owner must
+	// start it again instead of leaving it failed. BeginRecovery has cleared r.Revertible, and Disrupt sets it again.
 	if r.HealthCheck.Disrupted {
 		r.Disrupt(lc.event())
 	}
@@ -99,11 +103,12 @@ func (lc *lifecycle) migrate(r *Record, id cluster.NodeID) {
 // taskDone takes the result of the owner's task.
 func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 	t := r.Task
-	lc.cause = r.EndTask(lc.event())
+	lc.cause = r.EndTask(lc.event()) // The decisions that follow inherit the cause of the task.
 	switch t {
 	case record.TaskStart:
 		complete := m.OK && !m.Lack.Retried
-		if complete && m.Reason != "" { // A successor says how long it took.
+		// A successor reports a reason even for a start that has worked: how long the takeover took.
+		if complete && m.Reason != "" {
 			lc.addDecision(
 				Decision{
 					Service: r.Name, From: r.State, To: api.ServiceStarted, Node: r.Owner, Why: OneLine(m.Reason),
@@ -131,8 +136,8 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	case !ok:
 		lc.log(r.Owner, platform.LevelWarning, r, "#68: Failed to start %s; return value: 1", r.Name)
 		lc.cause = "start of " + r.Name + " on " + lc.NodeName(r.Owner) + " failed" + lc.agentReason
-		if r.HealthCheck.StopRetryAt != 0 {
-			lc.revertFailed(r) // This start was meant to undo a failed stop.
+		if r.HealthCheck.StopRetryAt != 0 { // That time is set only if this start was meant to undo a failed stop.
+			lc.revertFailed(r)
 			return
 		}
 		r.CountFailedStart(lc.event(), record.WholeService)
@@ -147,7 +152,8 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	case r.HealthCheck.Recovery.Active || lc.PolicyOf(r).Health.Check != "":
 		break // The outage ends only when the health check passes.
 	case len(r.HealthCheck.Report.Ports) > 0 && !lc.PolicyOf(r).Health.IgnoreSockets:
-		// The service has no check, but it is known to open ports.
+		// The service has no check, but it is known to open ports. Its owner stays under suspicion until it listens on
+		// them, except in the older protocol.
 		if lc.Version < portsProveStartVersion {
 			r.Trust(r.Owner)
 		}
@@ -225,7 +231,7 @@ func (lc *lifecycle) leaveOwner(r *Record) {
 
 // stopDone takes the end of a stop, and does what Record.AfterStop says.
 func (lc *lifecycle) stopDone(r *Record, ok bool) {
-	defer r.ExpireProbes()
+	defer r.ExpireProbes() // The answers of earlier probes are good only for a start that follows from this stop.
 	owner, recovering := r.Owner, r.State == api.ServiceRecoverable
 	if !ok {
 		r.CountFailure(lc.event())
@@ -348,10 +354,11 @@ func (lc *lifecycle) dropRecord(r *Record) {
 		lc.reply(q.From, Reply{Result: api.ResultNoService})
 	}
 	delete(lc.Records, r.Name)
-	lc.order, lc.loads = nil, nil
+	lc.order, lc.loads = nil, nil // Both are caches that are made from the records.
 	lc.out.Changes = append(lc.out.Changes, ServiceChange{Old: r.Service})
 	delete(lc.dirty, r)
-	lc.markDirty(inputsChanged, lc.RecordsOf(lc.baseNameOf(r.Name))...) // See Clones.formerSelf.
+	// If the service has become a clone, or has ceased to be one, its new form has waited for this record to go.
+	lc.markDirty(inputsChanged, lc.RecordsOf(lc.baseNameOf(r.Name))...)
 }
 
 // announceTask tells the agents of other instances of the start or the stop that has just begun.
@@ -359,7 +366,8 @@ func (lc *lifecycle) announceTask(r *Record) { lc.notifier.notify(r, before, r.T
 
 func (lc *lifecycle) disabled(r *Record) bool { return lc.Settings.Get(SettingDisabled, r.Name).On }
 
-// keepDisabled disables a service that is meant to be, but is not. It reports whether it did.
+// keepDisabled enforces an administrator's saved decision to disable a service whose state does not show that yet. It
+// reports whether it has disabled the service, or has begun to stop it.
 func (lc *lifecycle) keepDisabled(r *Record) bool {
 	const why = "it was disabled, and has not been enabled since"
 	switch {

@@ -8,7 +8,8 @@ import (
 )
 
 // Maintenance mode lets the moves that are under way finish. Otherwise a service that has just been stopped for a move
-// would stay down for the whole maintenance.
+// would stay down for the whole maintenance. Record.Finishing marks the services that may still be started for that
+// reason, and MaintenanceUntil is 0 outside maintenance mode.
 
 // LeftAlone reports whether a person wants a service left as it is: it is frozen, or maintenance mode is on.
 func (s *Store) LeftAlone(r *Record) bool {
@@ -22,8 +23,8 @@ func (s *Store) LeftAlone(r *Record) bool {
 	return slices.ContainsFunc(s.PolicyOf(r).Roles, s.instancesFrozen)
 }
 
-// instancesFrozen reports whether all instances below a role are frozen. A promotion would then act on what a person
-// is working on, so the role counts as frozen too.
+// instancesFrozen reports whether all instances of the clone that a role promotes are frozen. A promotion would then
+// act on what a person is working on, so the role counts as frozen too.
 func (s *Store) instancesFrozen(role Role) bool {
 	names := s.relations.instances[role.Of]
 	return names != nil && !slices.ContainsFunc(names, func(name string) bool {
@@ -40,6 +41,7 @@ func (ov *overrides) letMovesFinish() {
 			moving = append(moving, r)
 		}
 	}
+	// moving is a queue, so the dependents of dependents are marked too.
 	for ; len(moving) > 0; moving = moving[1:] {
 		for _, f := range ov.dependentsOf(moving[0]) {
 			waitsForStart := f.State == api.ServiceStopped && !f.StoppedByHand
@@ -51,7 +53,8 @@ func (ov *overrides) letMovesFinish() {
 	}
 }
 
-// atWork reports whether a service has a task that will end without fencing.
+// atWork reports whether a service has a task that will end by itself. That of a lost owner ends only with fencing.
+// The probes of a refresh do not count, because they move nothing.
 func (ov *overrides) atWork(r *Record) bool {
 	return r.Task != record.NoTask && !r.Refresh.Asking() && !ov.OwnerLost(r)
 }

@@ -19,6 +19,13 @@ import (
 //  4. When fenced reports it as safe, which means off or left cleanly, its services start elsewhere (applySafe).
 //
 // A ring is one membership of corosync. Rings are numbered, so that reports about an earlier absence can be ignored.
+//
+// Three flags of a Node sound alike. Alive() says that it has passed step 2. ServicesKnown says that it runs nothing
+// but what the records say. Safe says of an absent node that it has passed step 4; a join sets it too, but it is not
+// evidence about a member.
+//
+// Every member applies the same messages in the same order. The first argument of ms.log is the node that writes the
+// line, and 0 means all nodes. ms.cause is the reason that the following decisions are recorded with.
 
 // membership follows the nodes as they join, fail, leave and are fenced. It takes a service from its owner only when
 // that node is known to be off, or has itself said that it does not run the service. A node that is merely missing
@@ -91,6 +98,7 @@ func (ms *membership) addMembers(m ViewMsg) {
 			if n.Member && !endedWithoutFailure {
 				ms.markServicesUnknown(n) // The old process has failed, and no view has shown the node as absent.
 			}
+			// A new process starts with a clean entry. Only what describes the machine carries over.
 			*n = Node{
 				ID: n.ID, Name: n.Name, Instance: x.Instance, Member: true, ServicesKnown: n.ServicesKnown,
 				Standby: n.Standby && !n.TemporaryStandby, Boot: n.Boot,
@@ -131,6 +139,7 @@ func (ms *membership) removeMembers(m ViewMsg) (downs []*Node) {
 func (ms *membership) nodeDown(n *Node) {
 	ms.cause = fmt.Sprintf("node %s %s", n.Name, goneText(n.GoneReason))
 	for _, r := range ms.OrderedRecords() {
+		// A client's request for the service is under way, and cannot be finished without the owner.
 		if r.Owner == n.ID && r.Serving.From.Node != 0 {
 			ms.log(r.Serving.From.Node, platform.LevelErr, r, "#XX: Cancelling relocation: Target node down")
 			ms.replyWithReason(r, api.ResultFail, api.ReasonOwnerGone)
@@ -210,7 +219,7 @@ func (ms *membership) applyJoin(m JoinMsg) {
 	case ms.runsTwice(n, m):
 		return
 	}
-	again := n.JoinSerial > 0 // this very process has joined before
+	again := n.JoinSerial > 0 // This very process has joined before, so the node has not booted since.
 	n.Joined, n.ServicesKnown, n.Leaving, n.Safe = true, true, m.Leaving, true
 	n.ConfigVersion, n.ConfigSum, n.JoinSerial = m.ConfigVersion, m.ConfigSum, m.Serial
 	ms.cause = "node " + n.Name + " joined"
@@ -237,6 +246,7 @@ func (ms *membership) applyJoin(m JoinMsg) {
 		// since.
 		stillRuns := r.AppointedBy == n.ID && slices.Contains(m.Running, r.Name)
 		r.RevokeOnJoin(n.ID, again || stillRuns)
+		// While services are taken over from another cluster manager (Adopting), any node may bring one along.
 		unlocated := !r.LocationKnown || ms.Adopting()
 		mayRunAnywhere := r.Owner == 0 && unlocated && r.State != api.ServiceFailed
 		if r.Owner == n.ID || mayRunAnywhere {
@@ -268,7 +278,7 @@ func (ms *membership) reconcile(r *Record, n *Node, m JoinMsg) {
 		})
 	case owns:
 		ms.ownerStopped(r, "is no longer running on "+n.Name)
-	case failed:
+	case failed: // The service has no owner, but may be partly running on the node.
 		ms.lifecycle.markFailed(r, n.ID, api.ResultFail)
 	}
 }
@@ -313,8 +323,9 @@ func (ms *membership) applySafe(m SafeMsg) {
 			r.EndFailedStop(ms.event())
 			ms.addDecision(Decision{Service: r.Name, From: api.ServiceFailed, To: api.ServiceStopped, Why: ms.cause})
 		default:
+			// The stop has failed on this node, but a person has taken the service out of the failed state since.
 			ms.lifecycle.endFailedStop(r)
-			r.ClearFailures() // A person has taken it out of the failed state, not its recovery policy.
+			r.ClearFailures()
 		}
 	}
 	ms.lifecycle.dropLostProbes()
@@ -325,6 +336,7 @@ func (ms *membership) applySafe(m SafeMsg) {
 func (ms *membership) ownerStopped(r *Record, why string) {
 	n := ms.Node(r.Owner)
 	ms.log(ms.LowestMember(), platform.LevelDebug, r, "Marking %s on down member %d as stopped", r.Name, r.Owner)
+	// These are read first, because ending the task and losing the owner change the record.
 	was, follow, target := r.State, r.AfterStop, r.Target
 	removed := r.Removed
 	migrating := r.Task == record.TaskMigrate && target != n.ID

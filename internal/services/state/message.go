@@ -6,6 +6,17 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 )
 
+// This file has the messages that the rgmanagers send to each other. They use these terms:
+//   - The group consists of the rgmanager processes, and a view lists its members. A ring is the set of nodes that
+//     corosync has joined together. Its sequence number grows with each change.
+//   - The policy is the part of cluster.conf on which rgmanager decides.
+//   - The owner is the one node that may run a service. A task is what it has to do next, such as a start.
+//   - The successor is the node that may start a service as soon as the owner is proven off. Its appointment is
+//     recorded in the state. It may act only during its lease, which heartbeats renew.
+//
+// The CBOR keys are the wire format, so they must not change. The tag "since" names the protocol version that has
+// introduced a field.
+
 // Message is what a member sends to all. Every member applies every message, in the same order.
 type Message interface {
 	// Encode returns the bytes for State.Apply. The type must be listed in messageTypes.
@@ -79,16 +90,16 @@ const (
 	NoReport          ReportKind = iota // never sent
 	ReportDone                          // the task has ended
 	ReportCheckFailed                   // a status check has failed
-	ReportPartial                       // the service runs without other subtrees than the record says
+	ReportPartial                       // the service runs, but the subtrees that it lacks differ from the record
 	ReportChanged                       // the service needs a restart for its new configuration
 	ReportProbed                        // the sender has checked whether it runs the virtual machine
-	ReportHeld                          // all checks pass, HoldTime after the last start or repair
+	ReportHeld                          // all checks still pass, HoldTime after the last start or repair
 	reportCount
 )
 
 // These are values of ReportMsg.Code that no agent returns.
 const (
-	// CodeFence in the report of a failed stop or check offers that the sender be fenced.
+	// CodeFence in the report of a failed stop or check says that the sender offers to be fenced.
 	CodeFence = -2
 	// CodeGiveUp in the report of a failed check says that a restart would not help.
 	CodeGiveUp = -3
@@ -105,7 +116,7 @@ const (
 type ReportMsg struct {
 	Kind    ReportKind `cbor:"1,keyasint,omitempty"`
 	Service string     `cbor:"2,keyasint,omitempty"`
-	// Epoch is Record.Epoch as of the task or the check.
+	// Epoch is Record.Epoch as of the task or the check. It grows with each task, so an outdated report is ignored.
 	Epoch uint64 `cbor:"3,keyasint,omitempty"`
 	// OK says that the task has succeeded, or that the probe has found the virtual machine.
 	OK bool `cbor:"4,keyasint,omitempty"`
@@ -146,10 +157,10 @@ type LeavingMsg struct{}
 // quorum cannot hand its services over, and one that leaves in order is not fenced, so nothing else would free them.
 type ReleaseMsg []string
 
-// RetryMsg says that Record.RetryAt of some service has come, or State.DueAt.
+// RetryMsg says that a deadline has come: Record.RetryAt of some service, or State.DueAt.
 type RetryMsg struct{}
 
-// PingMsg proves to a node that was paused that it is still a member, by coming back.
+// PingMsg is sent by a node that was paused. When the message comes back, the node knows that it is still a member.
 type PingMsg struct {
 	// Serial counts the pauses of the sender.
 	Serial uint64 `cbor:"1,keyasint,omitempty"`
@@ -239,7 +250,7 @@ type QueryMsg struct {
 	// From is the node that answers. It is 0 in a question.
 	From     cluster.NodeID `cbor:"3,keyasint,omitempty"`
 	Findings []api.Finding  `cbor:"4,keyasint,omitempty"`
-	// Preflight is a question of package preflight, of at most MaxPreflight bytes. Without it, the question is for
-	// rivals.
+	// Preflight is a question of package preflight, of at most MaxPreflight bytes. Without it, the question asks for
+	// rivals: whatever would start a resource behind the cluster's back, such as an enabled unit.
 	Preflight []byte `cbor:"5,keyasint,omitempty"`
 }

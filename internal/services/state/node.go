@@ -3,13 +3,17 @@ package state
 import "github.com/haobox/haobox/internal/cluster"
 
 // Node is what the cluster knows about the rgmanager of one node. Only Apply changes it. A node is never removed.
+//
+// "The process" is that rgmanager, the "group" has those of all nodes, and a "view" is one membership of the group.
+// A "ring" is one membership of corosync. The "policy" is the configuration that the group has agreed on, and the
+// "records" are the replicated states of the services.
 type Node struct {
 	// ID is the node's ID in corosync. It is never 0, and never changes.
 	ID cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// Name is the node's name in the last policy that had it, and "node7" or the like if none had.
 	Name string `cbor:"2,keyasint,omitempty"`
 	// Instance identifies the last process that was in the group, and is 0 before the first one. When it changes,
-	// all fields below are reset, except for Standby and ServicesKnown.
+	// all fields below are reset, except for ServicesKnown, Boot, and a Standby that is not temporary.
 	Instance uint32 `cbor:"3,keyasint,omitempty"`
 	// Member says that this process is in the last view of the group. Only a ViewMsg changes it.
 	Member bool `cbor:"4,keyasint,omitempty"`
@@ -24,7 +28,7 @@ type Node struct {
 	Leaving bool `cbor:"8,keyasint,omitempty"`
 	// Standby says that a person wants the node to run no services. It follows State.Settings, unless it is temporary.
 	Standby bool `cbor:"9,keyasint,omitempty"`
-	// TemporaryStandby says that Standby is no setting, and ends with the process.
+	// TemporaryStandby says that Standby is not a saved setting, and ends with the process.
 	TemporaryStandby bool `cbor:"19,keyasint,omitempty" since:"9"`
 	// ServicesKnown says that the node runs nothing but what the records say. A join, the proof that the node is off,
 	// or a person's word sets it. A failure clears it, because the node may go on in another part of the cluster.
@@ -48,7 +52,7 @@ type Node struct {
 	ConfigSum uint64 `cbor:"15,keyasint,omitempty"`
 	// Readiness is what the process has last said that it lacks. It means nothing for a node that is not a member.
 	Readiness Readiness `cbor:"16,keyasint,omitempty"`
-	// Boot is JoinMsg.Boot of the node's last join. A new process does not reset it.
+	// Boot identifies the boot of the machine, as of the node's last join. A new process does not reset it.
 	Boot uint64 `cbor:"17,keyasint,omitempty"`
 }
 

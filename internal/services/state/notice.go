@@ -13,7 +13,9 @@ import (
 // after it. A notice is such a call of the agent's action notify. Every member derives the notices from the same
 // decisions, so only the answers need a message.
 //
-// A role is the service that promotes an instance: its start is the promotion, and its stop the demotion.
+// A role is the service that promotes an instance: its start is the promotion, and its stop the demotion. A clone
+// is a service with an instance on several nodes. An instance or a role has a Record, whose Owner is the node that
+// runs it, and whose AfterStop says what follows its stop.
 
 // Notice asks the running instances of a clone to call their agents' action notify.
 type Notice struct {
@@ -53,27 +55,31 @@ type notifier struct {
 
 // notify adds the notices about the start or stop of a service on a node, whose record has the new state already.
 func (nt *notifier) notify(r *Record, when moment, task record.Task, on cluster.NodeID) {
-	p, node := nt.PolicyOf(r), []string{nt.NodeName(on)}
-	if p.Notifies {
+	p, node := nt.PolicyOf(r), nt.NodeName(on)
+	if p.Notifies { // r is an instance of a clone that wants notices.
 		n := nt.newNotice(r, p.InstanceOf, when)
+		// Active must list the instances that ran before the change, so the change of r is taken back in it.
 		if task == record.TaskStart {
-			n.Operation, n.Start = "start", node
-			n.Active = slices.DeleteFunc(n.Active, func(name string) bool { return name == node[0] })
+			n.Operation, n.Start = "start", []string{node}
+			n.Active = slices.DeleteFunc(n.Active, func(name string) bool { return name == node })
 		} else {
-			n.Operation, n.Stop = "stop", node
-			n.Active = withName(n.Active, node[0])
+			n.Operation, n.Stop = "stop", []string{node}
+			n.Active = withName(n.Active, node)
 		}
 		nt.addNotice(n)
 	}
-	for _, role := range p.Roles {
-		if x := nt.RecordOn(role.Of, on); x == nil || !nt.PolicyOf(x).Notifies {
+	for _, role := range p.Roles { // r promotes an instance of the clone role.Of.
+		instance := nt.RecordOn(role.Of, on)
+		if instance == nil || !nt.PolicyOf(instance).Notifies {
 			continue
 		}
 		n := nt.newNotice(r, role.Of, when)
 		n.Operation, n.Demote, n.Promote = nt.changeOfRole(r, task, on)
 		for _, name := range n.Demote {
+			// A demoted instance was active and promoted before the change. If it is not up now, the change stops it.
 			n.Active, n.Promoted = withName(n.Active, name), withName(n.Promoted, name)
-			if x := nt.RecordOn(role.Of, nt.NodeNamed(name).ID); x == nil || !nt.upOnOwner(x) {
+			demoted := nt.RecordOn(role.Of, nt.NodeNamed(name).ID)
+			if demoted == nil || !nt.upOnOwner(demoted) {
 				n.Stop = append(n.Stop, name)
 			}
 		}
@@ -100,18 +106,19 @@ func (nt *notifier) changeOfRole(
 		return "promote", name(r.Origin), name(on)
 	}
 	switch {
-	// pgsqlms 2.3.0 can stop a crashed primary only if it hears that this node will be promoted again. Either
+	// The role will start on this node again: it restarts itself, or it waits for the restart of its instance. The
+	// agent pgsqlms 2.3.0 can stop a crashed primary only if it hears that. There are several cases, because either
 	// the check of the instance or that of the role may be the first to find the crash.
 	case r.AfterStop == record.AfterStopRestart, nt.constraints.restartingBelow(r) != nil,
 		r.AfterStop == record.AfterStopRecover && nt.PolicyOf(r).Ordered:
 		promote = name(on)
-	case r.AfterStop == record.AfterStopRelocate:
+	case r.AfterStop == record.AfterStopRelocate: // The notice names the node that the role is expected to get.
 		promote = name(nt.placer.placeAfterStop(r, append(slices.Clone(r.Tried), on), r.Target, assumptions{}))
 	}
 	return "demote", name(on), promote
 }
 
-// newNotice returns a notice with the instances that run, and those of them that others than r have promoted.
+// newNotice returns a notice to the running instances of a clone. Its Promoted leaves out what r itself has promoted.
 func (nt *notifier) newNotice(r *Record, clone string, when moment) Notice {
 	n := Notice{Clone: clone, Service: r.Name, Epoch: r.Epoch, Owner: r.Owner}
 	n.Post = when == after
@@ -137,7 +144,7 @@ func (nt *notifier) addNotice(n Notice) {
 	}
 }
 
-// withName returns a list that has a name.
+// withName appends name to list, unless it is there already.
 func withName(list []string, name string) []string {
 	if slices.Contains(list, name) {
 		return list

@@ -8,6 +8,9 @@ import (
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
+// This file says why a service does not start, and where it would start after a request. A Record is the replicated
+// state of one service, and the policy is its configuration. An instance is the copy of a clone on one node.
+
 // startObstacle is what keeps a service from starting, whichever node would run it.
 type startObstacle uint8
 
@@ -58,18 +61,20 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 	switch {
 	case pl.isDue(r.RetryAt):
 		return false
-	case r.Reevaluate.Changed:
+	case r.Reevaluate.Changed: // A changed service waits for all members.
 		return pl.loading()
 	case !r.IsNew():
 		return false
 	}
+	// A new service waits only for the nodes that could be preferred. The first of them is the node on which its
+	// application was running before the cluster took it over, if there is one.
 	behind := pl.lacksConfig
 	if first := pl.firstNode(r); first != 0 && behind(pl.Node(first)) {
 		return true
 	}
 	p := pl.PolicyOf(r)
-	// With relations, any node may be the best one. A clone that runs on all nodes (resource.AllInstances, which is
-	// negative) has no choice to wait for.
+	// With relations (rules that tie it to other services, to node attributes or to capacity), any node may be the
+	// best one. A clone that runs on all nodes (resource.AllInstances, which is negative) has no choice to wait for.
 	if p.hasRelations() && p.Instances >= 0 {
 		return slices.ContainsFunc(pl.Nodes, behind)
 	}
@@ -84,11 +89,12 @@ func (pl *Placer) awaitsConfig(r *Record) bool {
 // after backoffRounds rounds of failures, unless a node where it has not failed could run it.
 func (pl *Placer) backsOff(r *Record) bool {
 	pausing := r.Rounds >= backoffRounds && r.RetryAt > pl.now
-	if !pausing || pl.PolicyOf(r).Sensor {
+	if !pausing || pl.PolicyOf(r).Sensor { // A sensor has only ping resources, so its failures are no fault.
 		return false
 	}
 	service := pl.schedulerService(r)
 	for _, x := range r.FailedOn {
+		// Clip makes append copy the list, so that it cannot write into an array that is shared.
 		service.Tried = append(slices.Clip(service.Tried), x.Node)
 	}
 	return scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node == 0
@@ -101,7 +107,7 @@ func (pl *Placer) restartable(r *Record, q ServiceRequest) api.Result {
 		return api.ResultDepend
 	}
 	if next, _ := pl.NextOwner(q, nil); next == 0 {
-		return api.ResultRestored
+		return api.ResultRestored // It means "failed; service running on original owner".
 	}
 	return api.ResultOK
 }
@@ -127,7 +133,7 @@ func (pl *Placer) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluste
 		if pl.mayRestartOn(r, r.Owner) {
 			return r.Owner, true
 		}
-		target = 0
+		target = 0 // The owner may not restart it, so it moves, and no node is preferred.
 	case Relocate:
 		if target == r.Owner {
 			return 0, false
@@ -135,6 +141,7 @@ func (pl *Placer) NextOwner(q ServiceRequest, not []cluster.NodeID) (next cluste
 	default:
 		return 0, false
 	}
+	// With switchover, a standby that has yet to catch up counts too, because a running primary can wait for it.
 	return pl.placeAfterStop(r, not, target, assumptions{switchover: true}), true
 }
 

@@ -12,8 +12,11 @@ import (
 )
 
 // overrides carries out what administrators decide against the policy: lock, standby, freeze, disable and maintenance
-// mode. Except for the lock, each decision is also a Setting. After every message, the nodes and the records agree
-// with the newest setting that any member has brought along.
+// mode. Except for the lock, each decision is also a Setting, which every node saves on its disk and brings along when
+// it joins. Of two settings about the same thing, the one with the later MadeAt wins; a MadeAt of 0 means that there
+// is none. After every message, the nodes and the records agree with the newest settings.
+//
+// A node ID of 0 means "all nodes" for log and logNode, and "no particular node" for placeServices.
 type overrides struct {
 	*Journal
 	pairs     *Pairs
@@ -36,7 +39,7 @@ func (ov *overrides) setLocked(on bool) {
 	ov.evaluator.placeServices(0, mayTakeServices)
 }
 
-// setStandby takes a node out of service, or back.
+// setStandby puts a node on standby, so that its services move away, or ends that.
 func (ov *overrides) setStandby(id cluster.NodeID, on bool) api.Result {
 	n := ov.Node(id)
 	if n == nil {
@@ -45,7 +48,7 @@ func (ov *overrides) setStandby(id cluster.NodeID, on bool) api.Result {
 	ov.recordSetting(SettingStandby, n.Name, on)
 	n.TemporaryStandby = false
 	if ov.markStandby(n, on) {
-		// mayTakeServices lets running services move. That is needed when a standby begins, too.
+		// Only mayTakeServices lets running services move, so it is also passed when the node goes on standby.
 		ov.evaluator.placeServices(id, mayTakeServices)
 	}
 	return api.ResultOK
@@ -95,7 +98,7 @@ func (ov *overrides) markMaintenance(until int64, by string) (ended bool) {
 	ov.MaintenanceUntil, ov.MaintenanceBy = until, by
 	switch {
 	case until != 0:
-		if was == 0 {
+		if was == 0 { // The mode begins now. Services that are being stopped or started may finish that.
 			ov.letMovesFinish()
 		}
 		ov.log(0, platform.LevelWarning, nil,
@@ -106,12 +109,13 @@ func (ov *overrides) markMaintenance(until int64, by string) (ended bool) {
 		ov.cause = "maintenance mode ended"
 		ended = true
 		ov.endFinishing()
-		ov.refresher.refreshAll()
+		ov.refresher.refreshAll() // A person may have moved services meanwhile, so all nodes probe for them.
 	}
 	return ended
 }
 
-// setFrozen sets or clears api.FlagFrozen. A thaw is followed by a refresh.
+// setFrozen freezes or thaws a service. A thaw begins a refresh, in which all nodes probe for the service, because a
+// person may have moved it meanwhile.
 func (ov *overrides) setFrozen(r *Record, freeze bool) {
 	if !freeze && r.Frozen() {
 		ov.refresher.refresh(r)
@@ -134,6 +138,7 @@ func (ov *overrides) mergeSettings(saved Settings) {
 	}
 	for _, n := range ov.Nodes {
 		if c := ov.Settings.Get(SettingStandby, n.Name); c.MadeAt != 0 {
+			// A saved standby replaces a temporary one, but a saved "off" does not end it.
 			n.TemporaryStandby = n.TemporaryStandby && !c.On
 			ov.markStandby(n, c.On || n.TemporaryStandby)
 		}
@@ -143,6 +148,8 @@ func (ov *overrides) mergeSettings(saved Settings) {
 			ov.setFrozen(r, c.On)
 			ov.addDecision(Decision{Service: r.Name, From: r.State, Why: "its saved freeze setting was restored"})
 		}
+		// The merge may have brought a later "enable" for a service that this side had disabled. keepDisabled handles
+		// the opposite case.
 		enabledSince := before.Get(SettingDisabled, r.Name).On && !ov.lifecycle.disabled(r)
 		if enabledSince && ov.PolicyOf(r).Autostart {
 			ov.undoDisable(r)
@@ -161,7 +168,9 @@ func (ov *overrides) undoDisable(r *Record) {
 	}
 }
 
-// renameSettings moves what is recorded under the name of a node to its new name. The node is not a member.
+// renameSettings moves the settings that contain the name of a node from its old name (was) to its new one (now): its
+// standby, its attributes, the overrides of its instances of clones, and the database pairs that name it. The node is
+// not a member.
 func (ov *overrides) renameSettings(was, now string) {
 	for _, c := range slices.Clone(ov.Settings) {
 		moved := c
@@ -183,6 +192,7 @@ func (ov *overrides) renameSettings(was, now string) {
 		default:
 			continue
 		}
+		// The copy must win against any setting that the new name already has.
 		moved.MadeAt = max(ov.now, ov.Settings.Get(c.What, moved.Name).MadeAt+1)
 		ov.Settings.Merge(moved)
 		ov.recordSetting(c.What, c.Name, false)
@@ -193,7 +203,8 @@ func (ov *overrides) renameSettings(was, now string) {
 // for forgetAfter, so that it wins against the older copy of a node that was away. Then it is deleted.
 func (ov *overrides) forgetRemoved() {
 	for _, c := range slices.Clone(ov.Settings) {
-		// The settings about the data of a database are left to Pairs.forgetData.
+		// A pair (the primary of a database and its synchronous standby) and a position (where its log ends) describe
+		// data. Pairs.forgetData removes those.
 		ofData := c.What == SettingPair || c.What == SettingPosition
 		if !c.On || ofData {
 			continue
@@ -202,6 +213,7 @@ func (ov *overrides) forgetRemoved() {
 			ov.recordSetting(c.What, c.Name, false)
 		}
 	}
+	// A standby setting is named after a node, so the lack of a service record says nothing about it.
 	ov.Settings = slices.DeleteFunc(ov.Settings, func(c Setting) bool {
 		if c.On || c.What == SettingStandby {
 			return false

@@ -13,7 +13,8 @@ import (
 // A synchronous resource is a replicated database. The pair names its primary and the standby that commits wait for.
 // That standby may have the right to be promoted without an administrator (record.Synced). An incarnation, or life, of
 // a standby lasts until its instance restarts or its node joins again. Below, r is the record of the service that
-// promotes the database, and x is that of an instance.
+// promotes the database, which is called the role, and x is that of an instance. The owner is the node that runs the
+// role, and the clone is the service that consists of all instances.
 //
 // Five rules make sure that no acknowledged commit is lost. This file is their replicated part, and executor/pair.go
 // is what the nodes do. docs/rules/postgres.md has the wider rules.
@@ -48,11 +49,11 @@ type Pair struct {
 	// Primary and SyncStandby are names of nodes. SyncStandby is "" if the primary goes on alone.
 	Primary     string `cbor:"3,keyasint,omitempty"`
 	SyncStandby string `cbor:"4,keyasint,omitempty"`
-	// AbandonedText is the result of Abandoned, as resource.TimelinesText writes it.
+	// AbandonedText lists the timelines that a failover has left behind, in the form of resource.TimelinesText.
 	AbandonedText string `cbor:"5,keyasint,omitempty"`
 	// Revision orders the pairs with one counter. Only the primary makes them, with Amend.
 	Revision int64 `cbor:"6,keyasint,omitempty"`
-	// Witnesses is zero in the first revision.
+	// Witnesses is the primary's promise of rule 5. It is zero in the first revision.
 	Witnesses Witnesses `cbor:"7,keyasint,omitempty"`
 }
 
@@ -80,7 +81,8 @@ func (p Pair) Next(now int64, primary, standby string) Pair {
 // PairOp is what a PairMsg says.
 type PairOp uint8
 
-// The operations. All but PairSaved, PairResign and PairReceipt come from the owner.
+// These are the operations. A receipt says that a node has saved a revision of the pair. All but PairSaved, PairResign
+// and PairReceipt come from the owner.
 const (
 	PairSaved   PairOp = iota // the sender has this pair on its disk
 	PairAppoint               // the same, and its standby has caught up
@@ -101,8 +103,8 @@ type PairMsg struct {
 	Receipt     record.Receipt `cbor:"5,keyasint,omitempty"`
 }
 
-// Incarnation identifies one run of an instance, under one membership of its node. Epoch is that of the instance's
-// record.
+// Incarnation identifies one run of an instance, under one membership of its node. JoinSerial and Instance are
+// those of the Node, and so identify the join and the run of its rgmanager. Epoch is that of the instance's record.
 type Incarnation struct {
 	JoinSerial uint32 `cbor:"1,keyasint,omitempty"`
 	Instance   uint32 `cbor:"2,keyasint,omitempty"`
@@ -113,7 +115,7 @@ type Incarnation struct {
 type Observation struct {
 	Followers []resource.Follower `cbor:"1,keyasint,omitempty"`
 	Lagging   []string            `cbor:"2,keyasint,omitempty"`
-	// Position is the next result of Settings.LastKnown. The zero value leaves that as it is.
+	// Position becomes the last known position of the database (Settings.LastKnown), unless it is zero.
 	Position resource.Position `cbor:"3,keyasint,omitempty"`
 }
 
@@ -129,10 +131,11 @@ func (ps *Pairs) IncarnationOf(service string, n *Node) Incarnation {
 	return Incarnation{n.JoinSerial, n.Instance, x.Epoch}
 }
 
-// PairOf returns the pair below a service that promotes a synchronous resource.
+// PairOf returns the pair of the clone that a role promotes. The policy's Synchronous returns the name of that clone,
+// or "" if the service promotes no synchronous resource.
 func (ps *Pairs) PairOf(r *Record) Pair { return ps.Settings.Pair(ps.PolicyOf(r).Synchronous()) }
 
-// SyncState returns the state of the standby in PairOf.
+// SyncState returns the state of the standby in PairOf. A state that was recorded for another pair does not count.
 func (ps *Pairs) SyncState(r *Record) record.SyncState {
 	if pair := ps.PairOf(r); r.SyncCounter != pair.Counter || pair.SyncStandby == "" {
 		return record.Unsynced
@@ -140,7 +143,11 @@ func (ps *Pairs) SyncState(r *Record) record.SyncState {
 	return r.Sync
 }
 
-// hasAllData reports whether a node is known to have every acknowledged commit.
+// hasAllData reports whether a node is known to have every acknowledged commit. Three nodes can qualify:
+//
+//   - The standby, if it has the right, or if IsSuccessor proves that after it has lost the right (rule 5).
+//   - The fallback, by the same proof. It is the witness that confirms commits while the standby is being given up.
+//   - The primary, if checkPrimary finds nothing to wait for (rule 4).
 func (ps *Pairs) hasAllData(r *Record, id cluster.NodeID) bool {
 	switch pair := ps.PairOf(r); ps.NodeName(id) {
 	case pair.SyncStandby:
@@ -234,7 +241,8 @@ func (ps *Pairs) syncCandidates(r *Record, followers []resource.Follower) (all [
 }
 
 // AwaitsSyncStandby reports whether the owner must put off the stop of a relocation or of its own shutdown,
-// because the next node has not caught up yet.
+// because the next node has not caught up yet. A relocation waits until its target, if it has one, is the synchronous
+// standby and has caught up. A shutdown waits only while an instance that could take over stays in the cluster.
 func (ps *Pairs) AwaitsSyncStandby(r *Record) bool {
 	stopping := r.Task == record.TaskStop && r.State == api.ServiceStopping
 	if !stopping || ps.PolicyOf(r).Synchronous() == "" {
@@ -290,7 +298,7 @@ func (ps *Pairs) applyPair(m PairMsg) {
 			}
 		case m.Op == PairReceipt:
 			ps.takeReceipt(r, m.Receipt)
-		case !r.OwnedBy(ps.from):
+		case !r.OwnedBy(ps.from): // ps.from is the sender. The cases below are only for the owner.
 			continue
 		case m.Op == PairSaved:
 			if current && m.Pair.Primary == ps.NodeName(r.Owner) {
@@ -337,12 +345,13 @@ func (ps *Pairs) forgetIncarnation(r *Record, n *Node) {
 	if ps.PolicyOf(r).InstanceOn == n.ID {
 		ps.forgetInstance(r)
 	}
-	r.DoubtPrimary(n.ID)
-	r.NoteReceipt(record.Receipt{Node: n.ID})
+	r.DoubtPrimary(n.ID)                      // The node may have made a newer pair while it was away.
+	r.NoteReceipt(record.Receipt{Node: n.ID}) // A receipt without a counter removes that of the node.
 }
 
 // forgetInstance forgets what was known of an instance, because it may have other data from now on (rule 3). If it is
-// the synchronous standby, it loses the right to be promoted. For a service that is no instance, this has no effect.
+// the synchronous standby, it loses the right to be promoted. For a service that is not an instance, this has no
+// effect.
 func (ps *Pairs) forgetInstance(x *Record) {
 	p := ps.PolicyOf(x)
 	x.ForgetData()
@@ -351,7 +360,8 @@ func (ps *Pairs) forgetInstance(x *Record) {
 	}
 }
 
-// followOwner keeps what is known of the replication in step with a change of a service.
+// followOwner keeps what is known of the replication in step with a change of a service. Here r may be any
+// service: forgetInstance acts only on an instance, and the rest only on a role.
 func (ps *Pairs) followOwner(r *Record, old record.Service) {
 	if old.State == r.State && old.Owner == r.Owner {
 		return
@@ -375,12 +385,12 @@ func (ps *Pairs) noteOwner(r *Record) {
 	case ps.NodeName(r.Owner) == ps.PairOf(r).Primary:
 		r.ConfirmPrimary()
 	default:
-		r.Lend()
+		r.Lend() // The role is on a node that no saved pair names as the primary yet.
 	}
 }
 
-// renameInPair gives a node of a pair its new name, so that nobody waits for the old one. The owner of a role makes
-// its own next pair.
+// renameInPair gives a node of a pair its new name, so that nobody waits for the old one. It does nothing while the
+// role has an owner, because the owner makes the next pair itself.
 func (ps *Pairs) renameInPair(p Pair, was, now string) {
 	names := []string{p.Primary, p.SyncStandby}
 	i := slices.Index(names, was)

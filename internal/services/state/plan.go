@@ -51,11 +51,11 @@ type Forecast struct {
 // at the Unix time now. Every start and stop is taken to succeed, and fencing too, except for a start on a node that
 // lacks something for it. Errors wrap ErrPlan.
 func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecast, error) {
-	run, err := s.newPlanner(now)
+	p, err := s.newPlanner(now)
 	if err != nil {
 		return nil, err
 	}
-	st := run.st
+	st := p.st
 	word, what, _ := strings.Cut(strings.TrimSpace(event), " ")
 	what = strings.TrimSpace(what)
 	// The event "arm" is the end of maintenance mode. A person types "maintenance off", as PlanUsage says, and package
@@ -64,10 +64,10 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	if (what != "") != takesArgument {
 		return nil, fmt.Errorf("%q: %w; choose from: %s", event, ErrPlan, PlanUsage)
 	}
-	p := &Forecast{After: st, Assumed: "every start and stop succeeds"}
-	from := st.LastDecision
+	plan := &Forecast{After: st, Assumed: "every start and stop succeeds"}
+	lastBefore := st.LastDecision
 	asker := st.Node(self)
-	if !asker.Alive() {
+	if !asker.Alive() { // Alive is false for nil.
 		asker = st.Node(st.LowestMember())
 	}
 	if asker == nil {
@@ -75,43 +75,45 @@ func (s *State) Forecast(event string, self cluster.NodeID, now int64) (*Forecas
 	}
 	switch word {
 	case "kill", "leave", "standby":
-		err = run.playNodeEvent(p, word, what)
+		err = p.playNodeEvent(plan, word, what)
 	case "arm":
-		p.Event = "maintenance mode is turned off"
-		run.before = s.Records
+		plan.Event = "maintenance mode is turned off"
+		p.before = s.Records
+		// A preview is the answer of the nodes about what runs on them during maintenance mode.
 		if slices.ContainsFunc(s.OrderedRecords(), s.refresher.lacksPreview) {
-			p.Assumed += ", and nothing was changed by hand on nodes that did not answer"
+			plan.Assumed += ", and nothing was changed by hand on nodes that did not answer"
 		}
-		run.send(asker, RequestMsg{ID: 1, Request: EndMaintenance{}}.Encode(run.stamp()))
+		p.send(asker, RequestMsg{ID: 1, Request: EndMaintenance{}}.Encode(p.stamp()))
 	case "fail":
-		err = run.playFailedCheck(p, what)
+		err = p.playFailedCheck(plan, what)
 	default:
-		err = run.playRequest(p, asker, word, what)
+		err = p.playRequest(plan, asker, word, what)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%q: %w", event, err)
 	}
-	run.finish()
-	if run.err != nil {
-		return nil, run.err
+	p.finish()
+	if p.err != nil {
+		return nil, p.err
 	}
-	if run.failedStart != "" {
-		p.Assumed += ", except that " + run.failedStart
+	if p.failedStart != "" {
+		plan.Assumed += ", except that " + p.failedStart
 	}
-	p.Others = s.interruptedBy(run, now)
+	plan.Others = s.interruptedBy(p, now)
 	// A request for a clone gets a reply for each instance. The forecast has the last one.
-	for _, r := range run.replies {
-		p.Result, p.Reason = r.Result.String(), r.Reason
+	for _, r := range p.replies {
+		plan.Result, plan.Reason = r.Result.String(), r.Reason
 	}
 	for _, d := range st.RecentDecisions() {
-		if d.Serial > from {
-			p.Decisions = append(p.Decisions, d)
+		if d.Serial > lastBefore {
+			plan.Decisions = append(plan.Decisions, d)
 		}
 	}
-	return p, nil
+	return plan, nil
 }
 
-// playNodeEvent plays "kill", "leave" or "standby" for the nodes in what, which are separated by blanks.
+// playNodeEvent plays "kill", "leave" or "standby" for the nodes in what, which are separated by blanks. The caller
+// has checked that there is at least one.
 func (p *planner) playNodeEvent(plan *Forecast, word, what string) error {
 	var nodes []*Node
 	var names []string
@@ -189,11 +191,13 @@ func (p *planner) playFailedCheck(plan *Forecast, what string) error {
 	return nil
 }
 
-// playRequest plays a request; what is "SERVICE" or "SERVICE NODE".
+// playRequest plays a request of the node asker. word is the action, which may have the prefix api.PlanLenient, and
+// what is "SERVICE" or "SERVICE NODE".
 func (p *planner) playRequest(plan *Forecast, asker *Node, word, what string) error {
 	st := p.st
 	word, lenient := strings.CutPrefix(word, api.PlanLenient)
 	service, o := st.FullName(what), Options{Lenient: lenient}
+	// NewServiceRequest returns nil for an unknown action. It lacks "move", which actionOf translates below.
 	if word != "move" && NewServiceRequest(word, service, o) == nil {
 		return fmt.Errorf("%w; choose from: %s", ErrPlan, PlanUsage)
 	}
@@ -215,7 +219,7 @@ func (p *planner) playRequest(plan *Forecast, asker *Node, word, what string) er
 	if word == "restart" { // Whoever restarts all instances means the promoted one too.
 		p.subjects = append(p.subjects, st.Promoters(service)...)
 	}
-	if instances := st.relations.instances[service]; instances != nil {
+	if instances := st.relations.instances[service]; instances != nil { // Each instance of a clone gets a request.
 		for _, name := range instances {
 			each := NewServiceRequest(action, name, Options{Lenient: lenient})
 			p.send(asker, RequestMsg{ID: 1, Request: each}.Encode(p.stamp()))

@@ -13,6 +13,9 @@ import (
 //
 // If services compete for a node, the result depends on which task ends first. So the change is played in several
 // orders, and a service whose result differs between them is reported as uncertain.
+//
+// planner.send applies one message, and planner.finish plays tasks until none is left. Both keep their first error in
+// planner.err.
 
 // Change is a new configuration, with what the nodes do about it by themselves.
 type Change struct {
@@ -42,12 +45,12 @@ func (s *State) ForecastChange(c Change, now int64) (all []api.ChangeEffect, err
 		return nil, err
 	}
 	for _, r := range s.OrderedRecords() {
-		x := runs[0].effectOn(s, r)
+		effect := runs[0].effectOn(s, r) // There is always one run, and the others are compared with it.
 		switch {
-		case slices.ContainsFunc(runs, func(p *planner) bool { return p.effectOn(s, r) != x }):
+		case slices.ContainsFunc(runs, func(p *planner) bool { return p.effectOn(s, r) != effect }):
 			all = append(all, api.ChangeEffect{Service: r.Name, From: s.ownerName(r), Uncertain: true})
-		case x.Service != "" && x != idle.effectOn(s, r):
-			all = append(all, x)
+		case effect.Service != "" && effect != idle.effectOn(s, r):
+			all = append(all, effect)
 		}
 	}
 	return all, nil
@@ -87,6 +90,7 @@ func (s *State) playChangeInOrder(c Change, now int64, order playOrder) (*planne
 
 // otherOrders returns the orders in which the tasks of a finished plan for s could also have ended.
 func (p *planner) otherOrders(s *State) (orders []playOrder) {
+	// busy are the services that have had a task, which changes the epoch, and those that were removed or added.
 	var busy []string
 	for _, r := range s.OrderedRecords() {
 		if after := p.st.Records[r.Name]; after == nil || after.Epoch != r.Epoch {
@@ -107,7 +111,8 @@ func (p *planner) otherOrders(s *State) (orders []playOrder) {
 	return append(orders, playOrder{reversed: true})
 }
 
-// playActivation plays the activation of a configuration.
+// playActivation plays the activation of a configuration: the services in c.Stopped stop, all nodes load the new
+// policy, and then the owners of those in c.Restarted ask for a restart.
 func (p *planner) playActivation(c Change) {
 	st := p.st
 	leader := st.Node(st.LowestMember())
@@ -119,11 +124,13 @@ func (p *planner) playActivation(c Change) {
 		for _, r := range st.RecordsOf(base) {
 			if r.Owner != 0 {
 				stop := NewServiceRequest("stop", r.Name, Options{})
-				p.send(leader, RequestMsg{ID: 1, Request: stop}.Encode(p.stamp()))
+				const requestID = 1 // Any ID but 0 makes it the request of a waiting client.
+				p.send(leader, RequestMsg{ID: requestID, Request: stop}.Encode(p.stamp()))
 			}
 		}
 	}
 	p.finish()
+	// The reports get the epochs from before the new policy, and are sent after it.
 	var restarts []ReportMsg
 	for _, base := range c.Restarted {
 		for _, r := range st.RecordsOf(base) {
@@ -138,6 +145,7 @@ func (p *planner) playActivation(c Change) {
 			p.send(n, ConfigLoadedMsg{Version: policy.Version, Sum: policy.Sum}.Encode(p.stamp()))
 		}
 	}
+	// sendUnsettled leaves out the consequences for other services, which settle then works out once for all reports.
 	for _, m := range restarts {
 		if r := st.Records[m.Service]; r != nil && r.Owner != 0 {
 			p.sendUnsettled(st.Node(r.Owner), m)

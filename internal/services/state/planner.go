@@ -30,12 +30,13 @@ type planner struct {
 	view    cluster.View
 	replies []Reply
 	err     error
-	order   playOrder
+	// order says in which order tasks and fencings end, because the outcome may depend on that.
+	order playOrder
 	// failed are nodes that do no more work, while the state has yet to learn of that.
 	failed []*Node
-	// failedStart says why the first start has failed that was played as a failure, or is "".
+	// failedStart is the reason for the first start that was played as a failure, or "".
 	failedStart string
-	// failedStarts has the same for each service.
+	// failedStarts has the first such reason for each service.
 	failedStarts map[string]whatif.Gap
 	// distrustful lets a start fail where the service has failed before. That does not suit a request, whose sender
 	// may have repaired it.
@@ -80,14 +81,14 @@ func (s *State) interruptedBy(run *planner, now int64) (all []api.Interrupted) {
 	if all == nil {
 		return nil
 	}
-	idle, err := s.newPlanner(now)
+	baseline, err := s.newPlanner(now)
 	if err != nil {
 		return all // Without the comparison, the list may only be too long.
 	}
-	idle.finish() // After an error, idle has played fewer stops, so that again the list may only be too long.
+	baseline.finish() // After an error it has played fewer stops, so again the list may only be too long.
 	return slices.DeleteFunc(all, func(x api.Interrupted) bool {
-		r := idle.st.Records[x.Service]
-		return idle.stopped[r] && r.Owner == run.st.Records[x.Service].Owner
+		r := baseline.st.Records[x.Service]
+		return baseline.stopped[r] && r.Owner == run.st.Records[x.Service].Owner
 	})
 }
 
@@ -107,14 +108,15 @@ func (p *planner) takeEffects() {
 
 func (p *planner) stamp() Stamp { return Stamp{p.st.Version, p.now} }
 
-// playNodeLoss makes some nodes fail at once, and be fenced.
+// playNodeLoss makes some nodes fail at once, and be fenced. The calls of finish let the survivors end their tasks at
+// the moment that p.order chooses: before corosync notices, before the state gets the new view, or before a fencing.
 func (p *planner) playNodeLoss(nodes ...*Node) {
 	i := slices.IndexFunc(p.st.Nodes, func(n *Node) bool { return n.Alive() && !slices.Contains(nodes, n) })
 	if i < 0 {
 		p.err = fmt.Errorf("rgmanager is not running on any other node: %w", ErrPlan)
 		return
 	}
-	by := p.st.Nodes[i]
+	survivor := p.st.Nodes[i]
 	p.failed = nodes
 	if p.order.early == inOldRing {
 		p.finish()
@@ -128,12 +130,12 @@ func (p *planner) playNodeLoss(nodes ...*Node) {
 		p.finish()
 	}
 	p.failed = nil
-	p.send(by, ViewMsg{Ring: p.view.Ring.Seq, Quorate: true, Members: p.view.Members}.Encode(p.stamp()))
+	p.send(survivor, ViewMsg{Ring: p.view.Ring.Seq, Quorate: true, Members: p.view.Members}.Encode(p.stamp()))
 	for _, n := range nodes {
 		if p.order.slowFencing {
 			p.finish()
 		}
-		p.send(by, SafeMsg{Node: n.ID, Ring: p.view.Ring.Seq}.Encode(p.stamp()))
+		p.send(survivor, SafeMsg{Node: n.ID, Ring: p.view.Ring.Seq}.Encode(p.stamp()))
 	}
 }
 
@@ -204,8 +206,8 @@ func (p *planner) playResignations() (played bool) {
 	return played
 }
 
-// crowd is the number of services from which a plan lets tasks end at the same moment. Ours: each single report makes
-// the state look at all services, and that takes seconds for a thousand.
+// crowd is the number of services from which a plan lets tasks end at the same moment. Our choice: each single report
+// makes the state look at all services, and that takes seconds for a thousand.
 const crowd = 100
 
 // playCrowd ends all tasks that can be done now in a cluster with many services, except those of synchronous roles. It
@@ -263,8 +265,8 @@ func (p *planner) passHealthChecks() (played bool) {
 }
 
 // playOutcome returns the report that the owner of a service would send for its task. A start fails on a node that
-// lacks something for the service, and on a suspect if the planner is distrustful. Such a failure is also recorded in
-// failedStart and failedStarts. All other tasks succeed.
+// lacks something for this very service, and on a suspect if the planner is distrustful. Such a failure is also
+// recorded in failedStart and failedStarts. All other tasks succeed.
 func (p *planner) playOutcome(r *Record) ReportMsg {
 	report := ReportMsg{Kind: ReportDone, Service: r.Name, Epoch: r.Epoch, OK: true}
 	owner := p.st.Node(r.Owner)
@@ -304,7 +306,8 @@ func (p *planner) probeResult(r *Record, id cluster.NodeID) record.ProbeResult {
 	return record.SeenNothing
 }
 
-// awaitMoves lets the time pass until preferences are steady, and reports whether any service waits for that.
+// awaitMoves advances the clock to the time at which a service is due to move to a better node, and sends the message
+// of that timer. It reports whether any service was waiting for such a move.
 func (p *planner) awaitMoves() bool {
 	i := slices.IndexFunc(p.st.OrderedRecords(), func(r *Record) bool {
 		return r.MoveAt != 0 && r.DueAt() == r.MoveAt
@@ -318,7 +321,8 @@ func (p *planner) awaitMoves() bool {
 	return true
 }
 
-// playPair sends what the owner of a synchronous role sends before it has done its task.
+// playPair sends the change of the pair that the owner of a synchronous role makes before it ends its task. A start
+// records the owner as the new primary. Otherwise, if the pair is waiting for a synchronous standby, one is appointed.
 func (p *planner) playPair(r *Record) {
 	st, owner := p.st, p.st.Node(r.Owner)
 	if st.PolicyOf(r).Synchronous() == "" {
@@ -333,13 +337,14 @@ func (p *planner) playPair(r *Record) {
 	}
 }
 
-// playPosition lets an instance for which a stopped service waits say that it holds what the record knows, and reports
-// whether there was one.
+// playPosition handles a stopped service that cannot choose its primary until a database instance has said how much
+// WAL it has. It sends that answer, with the last known position of the primary, and reports whether it has sent one.
 func (p *planner) playPosition() bool {
 	for _, r := range p.st.OrderedRecords() {
 		clone := p.st.PolicyOf(r).Synchronous()
-		if n := p.st.NodeNamed(p.st.Pairs.Unread(r)); r.Owner == 0 && n != nil {
-			p.send(n, PositionMsg{clone, record.PositionReport{Read: true,
+		silent := p.st.NodeNamed(p.st.Pairs.Unread(r))
+		if r.Owner == 0 && silent != nil {
+			p.send(silent, PositionMsg{clone, record.PositionReport{Read: true,
 				Position: new(p.st.Settings.LastKnown(clone))}}.Encode(p.stamp()))
 			return true
 		}

@@ -22,7 +22,8 @@ const (
 	recoverFence
 )
 
-// recoveries has the policies by their numbers, which are on the wire.
+// recoveries maps each recovery to its word in cluster.conf. The members exchange the numbers, so their order must not
+// change.
 var recoveries = []resource.Recovery{
 	recoverRestart: resource.RecoverRestart, recoverRelocate: resource.RecoverRelocate,
 	recoverDisable: resource.RecoverDisable, recoverRestartDisable: resource.RecoverRestartDisable,
@@ -31,9 +32,12 @@ var recoveries = []resource.Recovery{
 
 func (r recovery) String() string { return string(recoveries[min(r, recoverFence)]) }
 
+// recoveryOf returns the number of a policy. r must come from resource.ParseRecovery, which returns only known ones.
 func recoveryOf(r resource.Recovery) recovery { return recovery(slices.Index(recoveries, r)) }
 
-// ServicePolicy is what decisions need to know of a service. Each field comes from the attribute of the same name.
+// ServicePolicy is what decisions need to know of a service. Most fields come from the attribute of the same name in
+// cluster.conf. A clone, which is a service with an instance on several nodes, has one ServicePolicy for each
+// instance. The tag since gives the first version of the members' protocol that has a field.
 type ServicePolicy struct {
 	// Name is "type:name". It is unique in a Policy, and never "".
 	Name string `cbor:"1,keyasint,omitempty"`
@@ -65,7 +69,8 @@ type ServicePolicy struct {
 	AttributeSum uint32 `cbor:"21,keyasint,omitempty" since:"9"`
 }
 
-// FencesOnFailure reports whether a failed check is a reason to fence the node. own is ReportMsg.Recovery.
+// FencesOnFailure reports whether a failed check is a reason to fence the node. own is the recovery policy of the
+// failed resource itself, or "" if it has none.
 func (p *ServicePolicy) FencesOnFailure(own string) bool { return p.recovery(own) == recoverFence }
 
 // recovery returns the policy for a failure of a resource that has the policy own, which may be "".
@@ -76,6 +81,7 @@ func (p *ServicePolicy) recovery(own string) recovery {
 	return p.Recovery
 }
 
+// policyNode is what decisions need to know of a node.
 type policyNode struct {
 	ID         cluster.NodeID    `cbor:"1,keyasint,omitempty"`
 	Name       string            `cbor:"2,keyasint,omitempty"`
@@ -108,9 +114,10 @@ type Policy struct {
 	Version uint64 `cbor:"1,keyasint,omitempty"`
 	// Sum is a checksum of the whole file. It tells files of one version apart.
 	Sum uint64 `cbor:"2,keyasint,omitempty"`
-	// Central says that central processing is on.
+	// Central says that central processing is on: event scripts, and not the built-in rules, then place the services.
 	Central bool `cbor:"3,keyasint,omitempty"`
-	// Nodes are the nodes that have an ID, in the order of the file. It is empty only before the first ConfigMsg.
+	// Nodes are the nodes that have an ID, in the order of the file. It is empty only until a member has sent the
+	// first configuration.
 	Nodes []policyNode `cbor:"4,keyasint,omitempty"`
 	// Domains are the failover domains.
 	Domains []scheduler.Domain `cbor:"5,keyasint,omitempty"`
@@ -140,7 +147,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 	}
 	for _, n := range cfg.Nodes {
 		if n.ID > 0 {
-			capacity, _ := resource.ParseAmounts(n.Capacity) // the validator reports it
+			capacity, _ := resource.ParseAmounts(n.Capacity) // The validator reports a malformed one.
 			p.Nodes = append(p.Nodes,
 				policyNode{cluster.NodeID(n.ID), n.Name, n.Attributes, capacity, cfg.SiteOf(n.Name)})
 		}
@@ -170,8 +177,9 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 		s.Ordered, s.StopsOnStandby = own.DependMode == resource.DependOrdered, own.StopsOnStandby
 		n.All(func(x *resource.Node) { s.OwnRestarts = max(s.OwnRestarts, x.MaxRestarts) })
 		s.relate(n, set.Relations(n), trees)
-		for _, x := range p.expand(s) {
-			// The validator refuses a service with the name of an instance.
+		for _, x := range p.expand(s) { // A clone expands to its instances, and any other service to itself.
+			// An instance is left out if a service has its name, because names must be unique. The validator refuses
+			// such a file.
 			if x.InstanceOf == "" || trees[x.Name] == nil {
 				p.Services = append(p.Services, x)
 			}

@@ -16,7 +16,8 @@ import (
 //
 // During the probes, the service keeps its state, and its task is TaskProbe.
 
-// nodesToProbe returns the working members but one if the service is a virtual machine, and otherwise nil.
+// nodesToProbe returns the working members that have quorum, except for the node but. It returns nil unless the
+// service is a virtual machine, which its policy calls Migratory.
 func (lc *lifecycle) nodesToProbe(r *Record, but cluster.NodeID) (out []cluster.NodeID) {
 	if !lc.PolicyOf(r).Migratory {
 		return nil
@@ -64,7 +65,8 @@ func (lc *lifecycle) beginProbes(r *Record, target cluster.NodeID) bool {
 	return true
 }
 
-// applyProbed takes the result of a probe.
+// applyProbed takes a node's answer to a probe. m.OK says that the virtual machine is running there. The same message
+// also answers a refresh, in which all nodes look for any service after a freeze; m.Code then has what was found.
 func (s *State) applyProbed(m ReportMsg) {
 	r, n := s.Records[m.Service], s.sender()
 	switch {
@@ -79,6 +81,7 @@ func (s *State) applyProbed(m ReportMsg) {
 	switch {
 	case r.Refresh.Asking():
 		r.NoteAnswer(n.ID, m.Code) // advanceRefresh goes on when all have answered.
+		// Until the last answer has come, no service needs another look.
 		s.out.NoneAffected = len(r.PendingProbes) > 0
 	case m.OK:
 		s.cause = "the nodes were probed for " + r.Name
@@ -110,7 +113,7 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 	}
 	target := r.StartAfterProbes
 	lc.cause = r.EndTask(lc.event())
-	if target == 0 && lc.OwnerLost(r) {
+	if target == 0 && lc.OwnerLost(r) { // The recovery would begin with a stop on the owner, which has gone.
 		return
 	}
 	r.MarkProbed()
@@ -120,7 +123,9 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 		lc.stopToRecover(r, record.AfterStopRecover, "")
 		return
 	}
+	// The mark of MarkProbed keeps the start below from probing again. It must not outlast this call.
 	defer r.ExpireProbes()
+	// Time has passed during the probes, so all that may forbid the start is checked again.
 	switch {
 	case r.Removed:
 		lc.dropRecord(r)
@@ -135,7 +140,8 @@ func (lc *lifecycle) continueAfterProbes(r *Record) {
 	case lc.placer.refusal(r, target) == scheduler.Fits:
 		lc.startOn(r, target, "no other member is running it")
 	default:
-		r.ExpireProbes() // the target was not asked, and the guest may have migrated there
+		// Another node must start it, after new probes: target was not asked, and the guest may have migrated there.
+		r.ExpireProbes()
 		lc.startOnNextNode(r)
 	}
 }

@@ -18,7 +18,9 @@ import (
 // which is why there are never two primaries. This file decides on which nodes a role may start.
 //
 // For a synchronous resource (a replicated database), the pair names the last primary and its synchronous standby; see
-// pair.go. Below, r is always the record of the role.
+// pair.go. For other resources, the agent gives each instance a promotion score in a node attribute. In a switchover,
+// a running primary hands over to a standby, and in a failover it is gone. Except in Role, r is the record of the
+// role.
 
 // infinity is the score that OCF agents write as INFINITY (Pacemaker Explained, "Scores").
 const infinity = 1000000
@@ -29,8 +31,8 @@ const noScore = -1
 // withoutSwitchover is an argument of promotionScore. It asks about a promotion at this moment.
 const withoutSwitchover = false
 
-// rescoredRetry is how many seconds a role waits after a failed attempt during which a score has risen. Ours: the
-// shortest pause there is, so that agents which pass the role back and forth do not spin.
+// rescoredRetry is how many seconds a role waits after a failed attempt during which a score has risen. Our choice: it
+// is the shortest possible pause, and keeps agents that pass the role back and forth from spinning.
 const rescoredRetry = 1
 
 // Promotion decides which instances are promotable. For a synchronous resource, that is an instance which has every
@@ -71,14 +73,14 @@ func (pr *Promotion) promotionScore(r *Record, id cluster.NodeID, switchover boo
 			notPromotable = notPromotable || !pr.pairs.hasAllData(r, id)
 		}
 		for _, name := range role.Scores {
-			text, _ := pr.attributes.Value(id, name)
+			text, _ := pr.attributes.Value(id, name) // A missing attribute is "", which fails to parse.
 			n, err := strconv.ParseInt(text, 10, 32)
 			if strings.TrimPrefix(text, "+") == "INFINITY" {
 				n, err = infinity, nil
 			}
 			score += n
 			unscored := err != nil || n < 0
-			if unscored && r.Forced != id {
+			if unscored && r.Forced != id { // A node that an administrator has chosen needs no score.
 				notPromotable = true
 			}
 		}
@@ -86,8 +88,9 @@ func (pr *Promotion) promotionScore(r *Record, id cluster.NodeID, switchover boo
 	return score, notPromotable
 }
 
-// mayBecomePrimary reports whether a running primary may begin a switchover to a node. In a failover the synchronous
-// standby is tried whatever its checks say, because there is nothing to lose.
+// mayBecomePrimary reports whether a running primary may begin a switchover to a node. It refuses a node whose last
+// check says that its promotion would fail. A failover tries the synchronous standby even then, because there is
+// nothing to lose.
 func (pr *Promotion) mayBecomePrimary(r *Record, id cluster.NodeID) bool {
 	if pr.pairs.unfit(r, id) {
 		return false
@@ -124,6 +127,7 @@ func (pr *Promotion) noteRise(r *Record, id cluster.NodeID, before int64) {
 // forcePromotion makes the node of a Promote request promotable, and records it as the primary of the pair. If the
 // node may lack acknowledged data and the request does not accept a loss, it changes nothing and returns false.
 func (pr *Promotion) forcePromotion(r *Record, q Promote) bool {
+	// clone is "" unless the role promotes a synchronous resource. The 0 in the calls of log means all nodes.
 	clone, name := pr.PolicyOf(r).Synchronous(), pr.NodeName(q.Node)
 	pair, who := pr.Settings.Pair(clone), cmp.Or(q.RequestedBy, "somebody")
 	switch complete := pr.pairs.hasCompleteData(r, name); {
@@ -149,7 +153,7 @@ func (pr *Promotion) forcePromotion(r *Record, q Promote) bool {
 	return true
 }
 
-// lacksPromotable reports whether the want of a promotable instance is the reason to show for a role without a node.
+// lacksPromotable reports whether a role that has found no node should be shown as waiting for a promotable instance.
 // That is so if the scheduler has refused some node as not promotable, and has refused the promotable nodes, if any,
 // only because their instances are down.
 func (pr *Promotion) lacksPromotable(r *Record, all []scheduler.Candidate) bool {
@@ -158,6 +162,7 @@ func (pr *Promotion) lacksPromotable(r *Record, all []scheduler.Candidate) bool 
 		if !pr.Node(c.Node).Alive() || !pr.Promotable(r, c.Node) {
 			return false
 		}
+		// The instance is down if the condition that is false on the node names a clone that this role promotes.
 		instanceDown := pr.PolicyOf(r).promotes(pr.conditionOf(r.Name, c))
 		return !instanceDown
 	}
@@ -174,9 +179,11 @@ func (pr *Promotion) waitForPromotable(r *Record) api.Wait {
 		w.Text = "waiting for the agent to give a running instance a promotion score"
 	case pair.Primary == "":
 		w.Text = "waiting for an administrator to choose the first primary"
+	// The last primary is back, but its data are in doubt. Alive is false for a node that is nil.
 	case primary.Alive() && !pr.pairs.hasAllData(r, primary.ID):
 		return pr.pairs.checkPrimary(r, primary.ID)
 	default:
+		// Either some node is proven to have all commits and only its instance is missing, or that proof is.
 		node, missing := pr.pairs.Successor(r)
 		if missing != (api.Wait{}) {
 			return missing
@@ -224,7 +231,7 @@ func (s *State) Replication(r *Record) *api.Replication {
 	return x
 }
 
-// instanceData returns api.Replication.Data.
+// instanceData describes the data that each instance of the synchronous clone holds, and its health.
 func (pr *Promotion) instanceData(r *Record) (all []api.InstanceData) {
 	for _, x := range pr.pairs.instancesOf(r) {
 		node := pr.NodeName(pr.PolicyOf(x).InstanceOn)
@@ -240,7 +247,8 @@ func (pr *Promotion) instanceData(r *Record) (all []api.InstanceData) {
 	return all
 }
 
-// Role returns api.Service.Role of a service.
+// Role says whether an instance is promoted. Here r is the record of that instance. The result is "" unless it is
+// started, and belongs to a clone that some role promotes.
 func (pr *Promotion) Role(r *Record) string {
 	promoters := pr.Promoters(pr.PolicyOf(r).InstanceOf)
 	switch {

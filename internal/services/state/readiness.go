@@ -10,7 +10,7 @@ import (
 
 // Every node keeps checking whether it could start the services that it may have to take, and tells the others what
 // it lacks. Such a node is the last choice for a service, but is never ruled out: the check may be wrong, and a start
-// that fails is no worse than none.
+// that fails is no worse than none. Each thing that a node lacks is a shortfall.
 
 // Readiness is the result of a node's last check. As a message, it sets Node.Readiness of its sender. The zero value
 // says that nothing is known to be missing.
@@ -21,13 +21,16 @@ type Readiness struct {
 	Shortfalls []api.Shortfall `cbor:"2,keyasint,omitempty"`
 	// Firewall is what the other nodes compare their own firewalls with. It decides nothing by itself.
 	Firewall api.Firewall `cbor:"3,keyasint,omitempty"`
-	// Inventories are what the nodes compare their applications by. They decide nothing either.
+	// Inventories describe the node's applications, so that the nodes can compare them. No decision of the state
+	// depends on them.
 	Inventories api.Inventories `cbor:"50,keyasint,omitempty" since:"9"`
 	// ResetDue says that the node's watchdog is about to reset it. Unlike a shortfall, that rules the node out.
 	ResetDue bool `cbor:"55,keyasint,omitempty"`
-	// Outages are the resources that services on this node are waiting for, such as a link. They decide nothing.
+	// Outages are the resources that services on this node are waiting for, such as a link. No decision of the
+	// state depends on them.
 	Outages []api.Shortfall `cbor:"4,keyasint,omitempty" since:"9"`
-	// NeverRan has the full names of the services that have never worked on this node, sorted. It decides nothing.
+	// NeverRan has the full names of the services that have never worked on this node, sorted. No decision of the
+	// state depends on it.
 	NeverRan []string `cbor:"5,keyasint,omitempty" since:"9"`
 }
 
@@ -45,7 +48,7 @@ func NewReadiness(found []api.Shortfall) Readiness {
 			all[i].Resource, all[i].Text = "", ""
 		}
 	}
-	all = slices.Compact(all)
+	all = slices.Compact(all) // Without their texts, the shortfalls of one service are equal.
 	return Readiness{Shortfalls: all[:min(len(all), maxServices)]}
 }
 
@@ -129,8 +132,9 @@ func (pl *Placer) Stranded(r *Record, resource string) bool {
 	return others && p.InstanceOf == ""
 }
 
-// unreadyNodes returns the nodes that are the last choice for a service. Where agents choose the instance to promote,
-// there are none: the instance on a ready node may have less data.
+// unreadyNodes returns the nodes that are the last choice for a service: those with a shortfall, and those where a
+// health check has lately failed. There are none if the service promotes a clone that is not synchronous. Its agents
+// choose the instance then, and the one on a ready node may have less data.
 func (pl *Placer) unreadyNodes(r *Record) (ids []cluster.NodeID) {
 	for _, n := range pl.Nodes {
 		if len(n.Readiness.affecting(r)) > 0 || pl.unlikelyToServe(r, n.ID) {
@@ -196,10 +200,10 @@ func (s *State) applyReadiness(m Readiness) {
 		switch {
 		case !repaired || !s.mayActOn(r):
 			continue
-		case r.State == api.ServiceStopped && r.RetryAt != 0:
+		case r.State == api.ServiceStopped && r.RetryAt != 0: // It could not start, and need not wait for its retry.
 			r.ClearFailures()
 			s.lifecycle.startIfPossible(r)
-		case s.onStandbyNode(r):
+		case s.onStandbyNode(r): // It may have stayed there only because no other node was ready.
 			s.lifecycle.moveAway(r)
 		case r.PendingFailback == n.ID:
 			s.lifecycle.failBack(r, n.ID, notYetValidated)

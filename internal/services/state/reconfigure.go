@@ -23,6 +23,10 @@ import (
 //  3. When all have, reevaluate starts or moves the marked services. They wait about configWait seconds at most.
 //
 // plan_change.go plays the same steps on a copy of the state, for ForecastChange.
+//
+// The policy is the part of cluster.conf on which rgmanager decides. A failback is the move of a running service to a
+// better node. The cluster is Locked while an administrator forbids all starts. A service is LeftAlone while it is
+// frozen or in maintenance mode. It is Unmanaged then, and also while the nodes are probing for it.
 
 // These are the first versions of the protocol with a behavior. Members must decide alike during an update.
 const (
@@ -65,13 +69,14 @@ type configView struct {
 	rules  placementRules
 	// hasNode says that the service is stopped, and some node could start it.
 	hasNode bool
-	// awaited says why the node of Record.PendingFailback is refused, if it is.
+	// awaited is the scheduler's verdict on the node that the service is waiting to fail back to, if there is one.
 	awaited scheduler.Verdict
 }
 
 // placementRules decide which of the working members is better for a running service. If they change, the service may
-// fail back. So that harmless edits move nothing, they leave out the name of the domain and the nodes that are not
-// working members, and they have ranks in the place of priorities.
+// fail back. So that harmless edits move nothing, they leave out the name of the failover domain and the nodes that
+// are not working members, and they have ranks in the place of priorities. ratings says for each working member how
+// well it meets the conditions in prefer.
 type placementRules struct {
 	domain  scheduler.Domain
 	prefer  []resource.Condition
@@ -188,7 +193,9 @@ func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 	awaitedNodeFits := was.awaited != scheduler.Fits && is.awaited == scheduler.Fits
 	if newRules || awaitedNodeFits {
 		r.ReconsiderFailback()
-		r.MoveLater(ev.now + configWait + 1) // This is the deadline for the members to load the file.
+		// This is the deadline for the members to load the file. The extra second is there because now is rounded
+		// down.
+		r.MoveLater(ev.now + configWait + 1)
 	}
 }
 
@@ -200,7 +207,8 @@ func (ev *evaluator) configLoaded() {
 	}
 }
 
-// resumeAfterConfig has a start or a move considered that has waited for the configuration.
+// resumeAfterConfig has a service placed again if its start or move has waited for the configuration. due.Changed says
+// that the change concerns the service, and due.Missed that it was placed while a member lacked the file.
 func (ev *evaluator) resumeAfterConfig(r *Record, due record.Reevaluation) {
 	if ev.Locked {
 		return
@@ -275,7 +283,7 @@ func (pl *Placer) stillPassedOver(r *Record) []record.Preference {
 	}
 	rate := pl.schedulerService(r).Rate
 	return slices.DeleteFunc(slices.Clone(r.PassedOver), func(x record.Preference) bool {
-		if rate == nil {
+		if rate == nil { // The service no longer has any conditions.
 			return true
 		}
 		return rate(x.Node, nil).Prefer != x.Rating || x.Rating <= rate(r.Owner, nil).Prefer

@@ -19,13 +19,20 @@ import (
 //     called an attempt. The origin of an attempt is the node that a relocation has left, which is tried last.
 //   - After a failed stop, the service may still be running, so no node may start it (stopFailed).
 //
-// A disrupted service is one that was stopped for a health check. disruption.go has the exceptions for it.
+// The owner is the node that runs a service. Record.Tried has the nodes that the current attempt has used up, and is
+// empty outside of an attempt. A decision is an entry in the history that "haobox why" prints, and lc.cause is what
+// the next decisions name as their cause. Log lines with a number, such as "#71", have the texts of Red Hat's
+// rgmanager.
+//
+// A disrupted service is one that was stopped because its health check has failed. It is restarted unless its policy
+// is to relocate it, and a failed stop of it may be reverted: it then starts again on its owner. See disruption.go.
 
 // checkFailed takes the next step after a failed status check.
 func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	lc.cause = "status check of " + r.Name + " failed" + lc.agentReason
 	const noStartTarget = 0
 	p := lc.PolicyOf(r)
+	// A sensor is a service of ping resources, whose failure is a measurement and not a fault.
 	restartIsUseless := m.Code == CodeGiveUp || p.Sensor
 	switch {
 	// CodeOutlasted means that the fault has ended by itself while the owner was waiting.
@@ -37,6 +44,7 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	case r.HealthCheck.StopRetryAt != 0:
 		// A stop has just failed and was reverted. No other one is tried before StopRetryAt.
 		r.AcknowledgeFailure()
+	// An outage is a fault that may pass by itself, such as a lost link. The service moves only if that would help.
 	case m.Outage && lc.viewPending:
 		return // A member has just gone. The owner repeats its report, and the state then knows which nodes are left.
 	case m.Outage && lc.placer.Stranded(r, m.Resource):
@@ -45,12 +53,14 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 	case m.Code == CodeRecovered && !lc.failures.LastChance(r.Name, m.Resource):
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.keepRunning(r, "it was recovered in place"+ordinal(r))
+	// Only independent subtrees have failed, so they can be repaired while the rest keeps running.
 	case m.Lack.Subtrees != "":
 		lc.subtreesFailed(r, m.Resource, m.Lack)
 	// A virtual machine may have moved to another node, so beginProbes has the other nodes look for it. If none finds
 	// it, continueAfterProbes begins the recovery. For any other service, beginProbes asks nobody.
 	case lc.beginProbes(r, noStartTarget):
 		return
+	// An instance of a clone has no other node to go to, so it stops until its next retry.
 	case p.InstanceOf != "" && restartIsUseless:
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
 		lc.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopped,
@@ -58,6 +68,7 @@ func (lc *lifecycle) checkFailed(r *Record, m ReportMsg) {
 		lc.leaveOwner(r)
 	default:
 		r.CountFailedCheck(lc.event(), m.Resource, record.WholeService)
+		// If the service has just moved here, and has not passed its health check yet, the move is taken back.
 		returning := lc.returnToOrigin(r)
 		if !returning {
 			lc.stopToRecover(r, record.AfterStopRecover, m.Recovery)
@@ -135,7 +146,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		lc.failures.giveUpOn(r, owner)
 	}
 	if policy == recoverRestart || policy == recoverRestartDisable {
-		limited := lc.expireAndCheckRestarts(r)
+		limited := lc.expireAndCheckRestarts(r) // It has reached max_restarts.
 		exceeded := limited || exhausted
 		switch {
 		case exceeded && policy == recoverRestartDisable:
@@ -166,7 +177,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		case exhausted: // Skip all nodes on which it has failed too often.
 			r.Exclude(r.BrokenNodes()...)
 		case lc.Policy.Central:
-			r.PlanRelocation(owner, 0) // the last owner comes last
+			r.PlanRelocation(owner, 0) // The owner becomes the origin, and there is no preferred target.
 		default:
 			r.Exclude(owner)
 		}
@@ -213,7 +224,8 @@ func (lc *lifecycle) disable(r *Record, owner cluster.NodeID, why string, res ap
 	r.EndAttempt()
 }
 
-// relocateStopped moves on to the next node after a service has stopped on owner.
+// relocateStopped moves on to the next node after a service has stopped on owner. recovering says that the stop has
+// followed a failure.
 func (lc *lifecycle) relocateStopped(r *Record, owner cluster.NodeID, recovering bool) {
 	if recovering && len(r.Tried) > 0 {
 		// A service that is to be disabled is not tried elsewhere. But a relocation that was asked for may first go
@@ -239,6 +251,7 @@ func (lc *lifecycle) disablesAfterStart(r *Record) bool {
 	case recoverDisable:
 		return true
 	case recoverRestartDisable:
+		// Restarts counts the starts in a row that followed a failure, so with 0 this start was not a recovery.
 		return r.Restarts == 0 || r.BackAtOrigin
 	}
 	return false
@@ -251,6 +264,7 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 	case r.Removed:
 		lc.dropRecord(r)
 		return
+	// In maintenance mode, only a move that is already under way may finish.
 	case lc.Locked, lc.MaintenanceUntil != 0 && !r.Finishing:
 		lc.giveUpStart(r, api.ResultAgain, "services are locked", nil)
 		return
@@ -274,6 +288,7 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 		lc.startOn(r, r.Origin, "no other node could start it")
 		return
 	}
+	// The requester gets a result of its own if only exclusive services have ruled out all nodes.
 	res := api.ResultFail
 	if !slices.ContainsFunc(placement.Candidates, func(c scheduler.Candidate) bool { return !c.Occupied() }) {
 		res = api.ResultNotExclusive
@@ -288,7 +303,7 @@ func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []sc
 	r.AwaitStart(lc.event())
 	lc.failures.countFailedAttempt(r)
 	if len(r.Tried) > 0 {
-		r.EndRound()
+		r.EndRound() // After the pause, each node gets another chance.
 	}
 	r.RetryLater(lc.now + lc.failures.retryDelay(r))
 	lc.retryAfterConfigLoad(r)
@@ -341,7 +356,7 @@ func (lc *lifecycle) repeatedStopFailed(r *Record) {
 	lc.addDecision(Decision{
 		Service: r.Name, From: was, To: api.ServiceDisabled, Why: "as requested, although it failed to stop again",
 	})
-	q, _ := r.Serving.Request.(Disable)
+	q, _ := r.Serving.Request.(Disable) // Without such a request, q is zero, and has no Force.
 	lc.replyToRequester(r, api.ResultWarning)
 	if q.Force {
 		lc.out.Confirmed = append(lc.out.Confirmed, ConfirmedStop{r.Name, owner})

@@ -11,8 +11,15 @@ import (
 // While a service is frozen or maintenance mode is on, people may start, stop and promote it by hand. So its record
 // is refreshed afterwards: all members probe for it, and it stays unmanaged until they have answered. This file asks
 // and collects, and verdict.go decides.
+//
+// A Record is the state of one service, or of one instance of a clone, and its task is the one piece of work that is
+// under way for it. A role is a service that promotes an instance. A refresh goes through these phases:
+//  1. It is due, and waits until the record has no task.
+//  2. It is asking: the nodes probe, and then stop what they should not run.
+//  3. It ends, or is undecided if the answers allow no safe decision. The nodes are then asked again later.
 
-// refreshRounds is how many more rounds settle may need for a refresh: it begins, ends, and has consequences.
+// refreshRounds raises the limit on the rounds in which State.settle works off the consequences of a message. A
+// refresh needs further rounds to begin, to end, and for what follows from it.
 const refreshRounds = 4
 
 // refresher probes for services on all nodes, and corrects their records. It alone changes the phase of a
@@ -41,12 +48,14 @@ func (q Refresh) Subject() (string, cluster.NodeID) { return q.Service, 0 }
 
 // refresh makes the refresh of a service due, together with that of its instances and roles.
 func (rf *refresher) refresh(r *Record) {
+	// bases has names as in cluster.conf, which all instances of a clone share. It grows by the clones that a service
+	// promotes, and by the services that promote it.
 	bases := []string{rf.PolicyOf(r).BaseName()}
 	for i := 0; i < len(bases); i++ {
 		var linked []string
 		for _, x := range rf.RecordsOf(bases[i]) {
 			rf.makeDue(x, correctingRefresh)
-			x.ForgetDoubt()
+			x.ForgetDoubt() // The reason why an earlier refresh was undecided is out of date.
 			if rf.refreshable(x) {
 				x.ClearFailures() // a person may have repaired it
 			}
@@ -124,7 +133,7 @@ func (rf *refresher) advanceRefresh(r *Record) bool {
 	case rf.OwnerLost(r) || rf.viewPending: // It is not clear yet which nodes can answer.
 		return false
 	case x.Asking():
-		r.DropProbes(rf.gone)
+		r.DropProbes(rf.gone) // A member that has gone will never answer.
 		return len(r.PendingProbes) == 0 && rf.concludeRefresh(r)
 	case r.Task != record.NoTask:
 		return false
@@ -134,13 +143,14 @@ func (rf *refresher) advanceRefresh(r *Record) bool {
 	case x.Phase == record.RefreshUndecided:
 		return false
 	}
+	// The refresh is due, and nothing is in its way.
 	r.BeginRefresh(rf.event(), rf.workingHosts(r))
 	return true
 }
 
 // mayHost reports whether a service could have been started on a node by hand.
 func (rf *refresher) mayHost(r *Record, id cluster.NodeID) bool {
-	only := rf.PolicyOf(r).InstanceOn
+	only := rf.PolicyOf(r).InstanceOn // It is the node of an instance, and 0 for any other service.
 	return only == 0 || only == id
 }
 
@@ -182,8 +192,8 @@ func (rf *refresher) neighbours(r *Record) []*Record {
 	return all
 }
 
-// refreshGroup returns the related services whose refreshes end together with that of r, in their order. It returns
-// nil while one of them waits for an answer.
+// refreshGroup returns the related services whose refreshes end together with that of r, in the order of the policy.
+// They are all that can be reached from r through neighbours. It returns nil while one of them waits for an answer.
 func (rf *refresher) refreshGroup(r *Record) (group []*Record) {
 	visited := map[*Record]bool{r: true}
 	for queue := []*Record{r}; len(queue) > 0; queue = queue[1:] {

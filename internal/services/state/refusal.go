@@ -13,7 +13,7 @@ import (
 // while a stop has failed, and no other node is taken in place of one that the request names. Only a lenient request,
 // which is what clusvcadm sends, goes without them, because scripts rely on the behavior of rgmanager 3.2.
 
-// guarded reports whether the safeguards apply to a request. servePromote has stricter ones of its own.
+// guarded reports whether the safeguards apply to a request. A Promote has stricter ones of its own, in servePromote.
 func guarded(q ServiceRequest) bool {
 	switch q := q.(type) {
 	case Enable:
@@ -53,7 +53,7 @@ func (pl *Placer) refusalWith(q ServiceRequest, target cluster.NodeID) (res api.
 	leavesOwner := relocates || migrates
 	moves := leavesOwner && target != r.Owner
 	stays := r.State.Running() && !moves
-	if target == 0 || stays {
+	if target == 0 || stays { // No node is named, or the request starts the service nowhere else.
 		return api.ResultOK, ""
 	}
 	return pl.targetRefusal(r, target)
@@ -63,20 +63,23 @@ func (pl *Placer) refusalWith(q ServiceRequest, target cluster.NodeID) (res api.
 // count, because the person may have repaired their cause.
 func (pl *Placer) targetRefusal(r *Record, id cluster.NodeID) (res api.Result, reason string) {
 	service := pl.schedulerService(r)
-	service.Barred, service.Tried = nil, nil
+	service.Barred, service.Tried = nil, nil // These are the nodes that earlier failures rule out.
 	placement := scheduler.Place(pl.schedulerNodes(), service, pl.running())
-	c := placement.Candidate(id)
-	homeless := r.Owner == 0 && placement.Node == 0
-	if c.Verdict == scheduler.ExclusiveThere && homeless {
-		if o := pl.displaceable(r); o != nil && o.Owner == id {
+	candidate := placement.Candidate(id)
+	// An exclusive service for which no node is free may stop a less important one, and take its node.
+	hasNoNode := r.Owner == 0 && placement.Node == 0
+	if candidate.Verdict == scheduler.ExclusiveThere && hasNoNode {
+		weaker := pl.displaceable(r)
+		if weaker != nil && weaker.Owner == id {
 			return api.ResultOK, "" // The start makes room on that very node.
 		}
 	}
-	if c.Verdict == scheduler.NotPromotable {
+	if candidate.Verdict == scheduler.NotPromotable {
 		reason = pl.dataRefusal(r, id)
 	}
-	row := c.Verdict.Row()
-	return row.Results.Strict, cmp.Or(reason, row.Reason.Fill(pl.words(r, c)))
+	// The scheduler has a table with a result and a text for each verdict. For a node that fits, that is api.ResultOK.
+	row := candidate.Verdict.Row()
+	return row.Results.Strict, cmp.Or(reason, row.Reason.Fill(pl.words(r, candidate)))
 }
 
 // dataRefusal says why the instance of a database on a node cannot be promoted, or returns "" if no details are known.
@@ -86,7 +89,7 @@ func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
 	case pl.pairs.isRemote(r, node):
 		return fmt.Sprintf(`the instance on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
 			`and then "haobox service promote %[2]s %[1]s"`, node, r.ShortName())
-	case pl.pairs.unfit(r, id):
+	case pl.pairs.unfit(r, id): // The instance exists, and its last check has found that a promotion would fail.
 		health := pl.RecordOn(pl.PolicyOf(r).Synchronous(), id).Health
 		return fmt.Sprintf("the instance on %s could not be promoted: %s", node, cmp.Or(health.Stalled, health.Unfit))
 	}

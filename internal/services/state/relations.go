@@ -12,10 +12,11 @@ import (
 
 // This file derives from cluster.conf how the services relate to each other, and in which order they choose their
 // nodes. A clone is a service that runs on several nodes. The policy has one service for each of those nodes, which is
-// called an instance. A role is a service that promotes the instance on its node.
+// called an instance. A role is a service that promotes the instance on its node. "Central processing" is the mode of
+// rgmanager 3.2 in which event scripts place the services.
 
-// Relations is the part of a ServicePolicy that rgmanager 3.2 did not have. It is zero for a service that names no
-// other one but in a single depend.
+// Relations is the part of a ServicePolicy that rgmanager 3.2 did not have. It stays zero for a service whose only
+// relation is a depend on one ordinary service.
 type Relations struct {
 	// InstanceOf is the service of cluster.conf that this one is an instance of, or "". InstanceOn is the node of the
 	// instance.
@@ -25,10 +26,11 @@ type Relations struct {
 	Instances int `cbor:"3,keyasint,omitempty"`
 	// Constraints.Require begins with a condition for each clone in <promote> or depend.
 	resource.Constraints `cbor:"4,keyasint,omitempty"`
-	// StopsFirst says that the services in Depend wait with their stop for this one. That is so for a list, and
-	// with depend_mode="ordered".
+	// StopsFirst says that the services in Depend do not stop until this one has stopped. It is set if depend names
+	// several services, and with depend_mode="ordered".
 	StopsFirst bool `cbor:"5,keyasint,omitempty"`
-	// Ordered stands for depend_mode="ordered": it waits for the restart of what it needs, and keeps its node.
+	// Ordered stands for depend_mode="ordered": while an instance that the service needs is restarting, the service
+	// waits for it, and then starts on the same node again.
 	Ordered bool `cbor:"6,keyasint,omitempty"`
 	// StopsOnStandby stands for on_standby="stop".
 	StopsOnStandby bool `cbor:"7,keyasint,omitempty"`
@@ -44,7 +46,8 @@ type Relations struct {
 type Role struct {
 	// Of is the clone.
 	Of string `cbor:"1,keyasint,omitempty"`
-	// Synchronous says that a Pair decides who is promotable. Otherwise the attributes in Scores do.
+	// Synchronous says that the clone's Pair, which names its last primary and synchronous standby, decides which
+	// instance may be promoted. Otherwise the node attributes in Scores do.
 	Synchronous bool     `cbor:"2,keyasint,omitempty"`
 	Scores      []string `cbor:"3,keyasint,omitempty"`
 	// Remote are the nodes whose instances are never synchronous.
@@ -84,7 +87,8 @@ func (p *Relations) Synchronous() string {
 	return ""
 }
 
-// Required returns the services that must be started on the same node, and those that must not run there.
+// Required returns the services that must be started on the same node, and those that must not run there. It
+// leaves out conditions on attributes, and soft ones, which have to hold only for a start.
 func (p *Relations) Required() (together, apart []string) {
 	for _, c := range p.Require {
 		switch {
@@ -110,7 +114,9 @@ func (p *ServicePolicy) prerequisites() []string {
 	return names
 }
 
-// relate fills in Depend and Relations of a service. trees has all services by their names.
+// relate fills in Depend and Relations of a service. n is its resource tree, rel has its attributes from cluster.conf,
+// and trees has all services by their names. A dependency on a clone, and each <promote>, becomes a condition in
+// Require, because the service needs the instance on its own node.
 func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees map[string]*resource.Node) {
 	var implied []resource.Condition
 	for _, name := range rel.Promotes {
@@ -138,7 +144,7 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 	p.Instances, p.Constraints = rel.Instances, rel.Constraints
 	p.Require = append(implied, p.Require...)
 	p.StopsFirst = len(rel.Depend) > 1 || p.Ordered
-	if rel.Instances == 0 {
+	if rel.Instances == 0 { // The rest applies only to clones.
 		return
 	}
 	p.Notifies = len(n.Notified()) > 0
@@ -150,7 +156,8 @@ func (p *ServicePolicy) relate(n *resource.Node, rel resource.Relations, trees m
 	})
 }
 
-// expand returns a service, or its instances on the nodes that its failover domain allows.
+// expand returns a service, or its instances on the nodes that its failover domain allows. An instance is tied to its
+// node, so it is never exclusive and never migrates.
 func (p *Policy) expand(s ServicePolicy) (all []ServicePolicy) {
 	if s.Instances == 0 {
 		return []ServicePolicy{s}
@@ -166,7 +173,7 @@ func (p *Policy) expand(s ServicePolicy) (all []ServicePolicy) {
 	return all
 }
 
-// sortServices puts each service that has Relations behind those that it names. Services that use capacity and have
+// sortServices puts each service that has Relations after those that it names. Services that use capacity and have
 // a priority come first. All others keep the order of the file, as in rgmanager. In a cycle, which the validator
 // refuses, one relation is ignored.
 func (p *Policy) sortServices() {
@@ -192,7 +199,7 @@ func (p *Policy) sortServices() {
 			return
 		}
 		delete(bases, name)
-		if members[0].hasRelations() {
+		if members[0].hasRelations() { // All instances of a clone have the same relations.
 			for _, leader := range members[0].prerequisites() {
 				add(leader)
 			}

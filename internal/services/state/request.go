@@ -1,3 +1,7 @@
+// This file has the requests that members send to each other. The numbers in the cbor tags are part of the protocol,
+// and the tag since names the first version of the protocol that has a field. clusvcadm is the command of RHEL 6 for
+// services, and an event script is an administrator's own rule for placing them.
+
 package state
 
 import (
@@ -127,13 +131,16 @@ type EndStandby struct {
 type BeginMaintenance struct {
 	// RequestedBy says who wants that, and why.
 	RequestedBy string `cbor:"1,keyasint,omitempty"`
-	// Until is when maintenance mode ends by itself, in Unix seconds. A client gives it as its node's time of day, and
-	// the message has it as in Stamp.At.
+	// Until is when maintenance mode ends by itself, in Unix seconds. A client gives it in its node's time of day, and
+	// that node converts it to the cluster time before it sends the request.
 	Until int64 `cbor:"2,keyasint,omitempty"`
 }
 
 // EndMaintenance ends maintenance mode.
 type EndMaintenance struct{}
+
+// These words appear in the history of decisions. "disarm" and "arm" are the older names for turning maintenance mode
+// on and off.
 
 func (Enable) String() string           { return "enable" }
 func (Start) String() string            { return "start" }
@@ -154,6 +161,8 @@ func (Standby) String() string          { return "standby" }
 func (EndStandby) String() string       { return "end of standby" }
 func (BeginMaintenance) String() string { return "disarm" }
 func (EndMaintenance) String() string   { return "arm" }
+
+// The method Subject makes a request a ServiceRequest. It returns the service, and the target node or 0.
 
 func (q Enable) Subject() (string, cluster.NodeID)     { return q.Service, q.Node }
 func (q Start) Subject() (string, cluster.NodeID)      { return q.Service, q.Node }
@@ -179,27 +188,27 @@ type Options struct {
 func NewServiceRequest(action, service string, o Options) ServiceRequest {
 	switch action {
 	case "enable":
-		return Enable{service, o.Node, o.ByDomain, o.Lenient}
+		return Enable{Service: service, Node: o.Node, ByDomain: o.ByDomain, Lenient: o.Lenient}
 	case "start":
-		return Start{service, o.Node, o.ByDomain, o.Lenient}
+		return Start{Service: service, Node: o.Node, ByDomain: o.ByDomain, Lenient: o.Lenient}
 	case "disable":
-		return Disable{service, o.Force}
+		return Disable{Service: service, Force: o.Force}
 	case "stop":
-		return Stop{service}
+		return Stop{Service: service}
 	case "restart":
-		return Restart{service, o.Node, o.ByDomain, o.Force, o.Lenient}
+		return Restart{Service: service, Node: o.Node, ByDomain: o.ByDomain, Force: o.Force, Lenient: o.Lenient}
 	case "relocate":
-		return Relocate{service, o.Node, o.Force, o.Lenient}
+		return Relocate{Service: service, Node: o.Node, Force: o.Force, Lenient: o.Lenient}
 	case "migrate":
-		return Migrate{service, o.Node, o.Lenient}
+		return Migrate{Service: service, Node: o.Node, Lenient: o.Lenient}
 	case "freeze":
-		return Freeze{service}
+		return Freeze{Service: service}
 	case "unfreeze":
-		return Unfreeze{service}
+		return Unfreeze{Service: service}
 	case "refresh":
-		return Refresh{service}
+		return Refresh{Service: service}
 	case "convalesce":
-		return Convalesce{service}
+		return Convalesce{Service: service}
 	}
 	return nil
 }

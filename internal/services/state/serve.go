@@ -18,6 +18,11 @@ import (
 //
 // A lenient request is one of clusvcadm, which keeps the behavior of rgmanager 3.2; see refusal.go. A request from
 // node 0 is the order of an event script.
+//
+// A Record is the state of one service, or of one instance of a clone. Its owner is the node that runs it, and its
+// task is the start, stop or probe that is under way, which makes it busy. An attempt is a series of starts on one
+// node after another, and EndAttempt forgets it, so that a request begins afresh. A setting is a decision, such as
+// "disabled", that all nodes save on disk. While the services are Locked, none of them starts.
 
 // requests serves the requests of administrators and event scripts. A request about a busy service waits in that
 // service's queue. The reply comes at once if the result is known, and otherwise when the work has ended.
@@ -149,7 +154,7 @@ func enqueue(r *Record, q record.Pending) (res api.Result, done bool) {
 	_, relocating := r.Serving.Request.(Relocate)
 	switch q.Request.(type) {
 	case Enable, Start, Relocate:
-		if relocating {
+		if relocating { // These requests do not wait behind a move. Despite the result's name, nothing is stuck.
 			return api.ResultDeadlock, true
 		}
 	}
@@ -162,6 +167,7 @@ func enqueue(r *Record, q record.Pending) (res api.Result, done bool) {
 
 // serve begins a request on a service that is not busy, and adds it to the history.
 func (rq *requests) serve(r *Record, q record.Pending) (res api.Result, done bool) {
+	// asked is the serial number of the entry that is added to the history next. A refusal is appended to that entry.
 	asked, failures := rq.LastDecision+1, r.FailureHistory
 	rq.addDecision(Decision{
 		Service: r.Name, From: r.State,
@@ -210,6 +216,7 @@ func (rq *requests) begin(r *Record, q record.Pending) (res api.Result, done boo
 	}
 	_, isDisable := q.Request.(Disable)
 	switch promote, isPromote := q.Request.(Promote); {
+	// LeftAlone means frozen or in maintenance mode, but it excludes a move that is ending during maintenance.
 	case rq.LeftAlone(r) || rq.MaintenanceUntil != 0:
 		return api.ResultFrozen, true
 	case rq.Unmanaged(r) && isPromote:
@@ -298,7 +305,7 @@ func (rq *requests) serveRestart(r *Record, from record.Requester, q Restart) (a
 		}
 		r.EndAttempt()
 		r.Serve(from, q)
-		r.RelearnPorts()
+		r.RelearnPorts() // The restart may be meant to give the service other ports than its health check knows.
 		rq.lifecycle.stop(r, record.AfterStopRestart)
 		return 0, false
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
@@ -307,6 +314,7 @@ func (rq *requests) serveRestart(r *Record, from record.Requester, q Restart) (a
 	return api.ResultFail, true
 }
 
+// serveConvalesce starts the parts of a running service that were left stopped after a failure.
 func (rq *requests) serveConvalesce(r *Record, q record.Pending) (api.Result, bool) {
 	switch {
 	case r.State == api.ServiceStarting, r.State == api.ServiceStopping, r.State == api.ServiceRecovering,
@@ -314,7 +322,7 @@ func (rq *requests) serveConvalesce(r *Record, q record.Pending) (api.Result, bo
 		return api.ResultAgain, true
 	case r.State != api.ServiceStarted:
 		return api.ResultInvalid, true
-	case r.Flags&api.FlagPartial == 0:
+	case r.Flags&api.FlagPartial == 0: // No part is missing.
 		return api.ResultAlreadyRunning, true
 	}
 	r.Serve(q.From, q.Request)
@@ -322,12 +330,13 @@ func (rq *requests) serveConvalesce(r *Record, q record.Pending) (api.Result, bo
 	return 0, false
 }
 
+// serveEnable starts a service that is not running, unless something forbids every start of it.
 func (rq *requests) serveEnable(r *Record, from record.Requester, q Enable) (api.Result, bool) {
 	switch {
 	case r.State == api.ServiceFailed:
 		rq.log(from.Node, platform.LevelErr, r, "#43: Service %s has failed; can not start.", r.Name)
 		return api.ResultFail, true
-	case r.Lack.Retried:
+	case r.Lack.Retried: // It runs without a part that is waiting for another try, so that part is started now.
 		return rq.serveConvalesce(r, record.Pending{From: from, Request: q})
 	case r.State.Running(), r.State == api.ServiceMigrating, r.State == api.ServiceStopping,
 		r.State == api.ServiceChecking:
@@ -335,11 +344,11 @@ func (rq *requests) serveEnable(r *Record, from record.Requester, q Enable) (api
 		return api.ResultAlreadyRunning, true
 	case rq.Locked:
 		return api.ResultAgain, true
-	case rq.clones.MayRunUnseen(r):
+	case rq.clones.MayRunUnseen(r): // It may be running on a node whose services are unknown.
 		return api.ResultFencePending, true
 	case !rq.constraints.DependencyMet(r):
 		return api.ResultDepend, true
-	case rq.clones.formerSelf(r) != nil:
+	case rq.clones.formerSelf(r) != nil: // It has become a clone or ceased to be one, and its old form may still run.
 		return api.ResultAgain, true
 	case rq.PolicyOf(r).InstanceOf != "":
 		return rq.enableInstance(r, record.Pending{From: from, Request: q}, q.Node)
@@ -362,6 +371,8 @@ func (rq *requests) enable(r *Record, from record.Requester, q Enable) (api.Resu
 	}
 	placement := rq.placer.Place(r, target)
 	if target != 0 {
+		// The scheduler's table says for each reason against a node whether the request fails, or goes on with another
+		// node. EnableHere applies if the node has only received the request, and was not named in it.
 		results := placement.Refusal(target).Row().Results
 		res := results.Enable
 		if q.Node == 0 {
@@ -406,7 +417,8 @@ func (rq *requests) enableWithoutNode(r *Record, q record.Pending, placement sch
 	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
 		return api.ResultNotExclusive, true
 	}
-	if rq.PolicyOf(r).Synchronous() != "" { // status then says which data it waits for
+	// The primary of a replicated database is enabled all the same, so that status says which data it is waiting for.
+	if rq.PolicyOf(r).Synchronous() != "" {
 		rq.markEnabled(r, q.Request)
 		r.AwaitStart(rq.event())
 	}
@@ -434,7 +446,7 @@ func (rq *requests) serveDisable(r *Record, q record.Pending) (api.Result, bool)
 	if !rq.outlivesRemoval(r) {
 		rq.recordSetting(SettingDisabled, r.Name, true)
 	}
-	r.ForgetAnswer()
+	r.ForgetAnswer() // After the next start, its health check accepts another HTTP status than before.
 	switch r.State {
 	case api.ServiceStopped, api.ServiceRecovering, api.ServiceRecoverable:
 		r.CancelRetry()
@@ -495,7 +507,7 @@ func (rq *requests) serveRelocate(r *Record, from record.Requester, q Relocate) 
 		if res := refusal.Row().Results.Relocate; res != api.ResultOK {
 			return res, true
 		}
-		if refusal != scheduler.Fits {
+		if refusal != scheduler.Fits { // The node was only a preference, so the scheduler chooses another one.
 			target = 0
 		}
 	}
@@ -555,7 +567,7 @@ func (rq *requests) enableInstance(r *Record, q record.Pending, target cluster.N
 	switch {
 	case !rq.usable(rq.Node(p.InstanceOn)):
 		return api.ResultNoNode, true
-	case rq.clones.Surplus(r):
+	case rq.clones.Surplus(r): // The clone has enough other instances.
 		return api.ResultNotRunnable, true
 	case placement.Node == 0:
 		return api.ResultDepend, true

@@ -14,10 +14,11 @@ import (
 // choice wins, so nodes may come back in any order.
 
 const (
-	// maxSettings bounds what is decoded: each service has two, and some have been removed.
+	// maxSettings bounds the size of a table that is decoded. A service has two settings, disabled and frozen. The
+	// factor leaves room for other kinds, and for services that have been removed.
 	maxSettings = 16 * maxServices
 	// forgetAfter is how long the settings about a removed service are kept, in seconds, for
-	// nodes that have missed its removal. Ours: 90 days.
+	// nodes that have missed its removal. Our choice: 90 days.
 	forgetAfter = 90 * 24 * 3600
 )
 
@@ -30,12 +31,14 @@ const (
 	SettingFrozen      SettingKind = "frozen"
 	SettingStandby     SettingKind = "standby"
 	SettingMaintenance SettingKind = "disarmed"
-	// These are no decisions of people; see attribute.go, pair.go and data.go.
+	// The remaining kinds are not decisions of people, but must survive a restart too. An attribute is a named value
+	// of a node or of the cluster. A pair names the last primary of a replicated database and its synchronous standby.
+	// A position says where the data of that primary end.
 	SettingAttribute SettingKind = "attribute"
 	SettingPair      SettingKind = "pair"
 	SettingPosition  SettingKind = "position"
-	// SettingReceipt is a record.Receipt on the disk of its node. It never leaves that node, so that one which has
-	// lost its record cannot get it back from the others.
+	// SettingReceipt notes that this node has saved a revision of a pair (record.Receipt). It never leaves that node,
+	// so that one which has lost its record cannot get it back from the others.
 	SettingReceipt SettingKind = "receipt"
 )
 
@@ -48,18 +51,19 @@ type Setting struct {
 	What SettingKind `json:"what" cbor:"2,keyasint,omitempty"`
 	// On is false if the decision was taken back.
 	On bool `json:"on" cbor:"3,keyasint,omitempty"`
-	// MadeAt is when the decision was made, as in Stamp.At, but at least one more than that of the setting before.
-	// So time matters only between parts of a cluster that did not know of each other.
+	// MadeAt is when the decision was made, in Unix seconds of the cluster time, but at least one more than that of
+	// the setting before. So time matters only between parts of a cluster that did not know of each other.
 	MadeAt int64 `json:"at" cbor:"4,keyasint,omitempty"`
-	// Until is State.MaintenanceUntil as of the decision. It is 0 unless What is SettingMaintenance and On is set.
+	// Until is when maintenance mode ends. It is 0 unless What is SettingMaintenance and On is set.
 	Until int64 `json:"until,omitempty" cbor:"5,keyasint,omitempty"`
-	// By is State.MaintenanceBy as of the decision, and "" whenever Until is 0.
+	// By says who has turned maintenance mode on, and why. It is "" whenever Until is 0.
 	By string `json:"by,omitempty" cbor:"6,keyasint,omitempty"`
 	// Value is that of an attribute, a pair or a position.
 	Value string `json:"value,omitempty" cbor:"7,keyasint,omitempty"`
-	// Abandoned has the timelines of Pair.Abandoned. It is "" unless What is SettingPair.
+	// Abandoned lists the database's timelines that failovers have left behind. It is "" unless What is SettingPair.
 	Abandoned string `json:"abandoned,omitempty" cbor:"8,keyasint,omitempty"`
-	// Revision and Witnesses are those of a Pair. A receipt has only the first.
+	// Revision orders the pairs that have the same MadeAt. Witnesses names the nodes that the primary must tell before
+	// it commits without its standby. A pair has both, and a receipt has only Revision.
 	Revision  int64     `json:"revision,omitempty" cbor:"9,keyasint,omitempty"`
 	Witnesses Witnesses `json:"witnesses,omitzero" cbor:"10,keyasint,omitempty"`
 }
@@ -94,7 +98,8 @@ func (t Settings) Get(what SettingKind, name string) (c Setting) {
 }
 
 // supersedes reports whether c wins against another setting about the same subject. Of two from the same second, the
-// one that is on wins, and then the one that lasts longer.
+// one that is on wins, and then the one that lasts longer. The other fields break the remaining ties, so that all
+// nodes pick the same one.
 func (c Setting) supersedes(old Setting) bool {
 	if c.MadeAt == old.MadeAt && c.On != old.On {
 		return c.On

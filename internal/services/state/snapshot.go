@@ -9,7 +9,9 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// snapshot gathers the replicated fields of State and its parts.
+// snapshot is the form in which the replicated fields of State and its parts travel to a node that joins. The tag
+// since:"N" marks a field that is left out below version N of the protocol. Transient has the node attributes that end
+// at a boot, and Dampenings the delays of attributes, with the changes that wait for them.
 type snapshot struct {
 	Policy           *Policy      `cbor:"1,keyasint,omitempty"`
 	Nodes            []*Node      `cbor:"2,keyasint,omitempty"`
@@ -23,7 +25,7 @@ type snapshot struct {
 	History          []Decision   `cbor:"10,keyasint,omitempty"`
 	Transient        Settings     `cbor:"11,keyasint,omitempty"`
 	Dampenings       []*dampening `cbor:"12,keyasint,omitempty"`
-	// At is the sender's Stamp.At. It is not a part of the state, and only SnapshotAt sets it.
+	// At is the sender's cluster time, in Unix seconds. It is not a part of the state, and only SnapshotAt sets it.
 	At int64 `cbor:"95,keyasint,omitempty" since:"9"`
 }
 
@@ -36,11 +38,11 @@ func (s *State) snapshot() *snapshot {
 	}
 }
 
-// Snapshot returns the replicated part of the state: 'R' @0, 'S' @1, uint8 version @2, then CBOR. Equal states
-// give equal bytes.
+// Snapshot returns the replicated part of the state: the bytes "RS", one byte with the version of the protocol, and
+// then CBOR. Equal states give equal bytes.
 func (s *State) Snapshot() []byte { return s.encode(s.snapshot()) }
 
-// SnapshotAt is Snapshot for another member, which takes over the cluster time now, in Unix seconds.
+// SnapshotAt is Snapshot for another member. It adds now, the cluster time in Unix seconds, which that member adopts.
 func (s *State) SnapshotAt(now int64) []byte {
 	x := s.snapshot()
 	x.At = now
@@ -51,10 +53,12 @@ func (s *State) encode(x *snapshot) []byte {
 	return snapshotCodec().Append([]byte{'R', 'S', s.Version}, s.Version, x)
 }
 
-// ForecastSnapshot is Snapshot for a Forecaster.
+// ForecastSnapshot is Snapshot without the inventories. It is for a Forecaster, which plays failures on a copy of the
+// state.
 func (s *State) ForecastSnapshot() []byte { return s.encode(s.snapshot().withoutInventories()) }
 
-// withoutInventories leaves out the nodes' inventories, which may be large and decide nothing.
+// withoutInventories removes the nodes' inventories from x, and returns x. They list the files, accounts and packages
+// of the applications, may be large, and decide nothing. It copies the nodes, which still belong to the state.
 func (x *snapshot) withoutInventories() *snapshot {
 	var nodes []*Node
 	for _, n := range x.Nodes {
@@ -69,7 +73,7 @@ func (x *snapshot) withoutInventories() *snapshot {
 // duplicate returns a copy of the replicated state. It shares the policy, which is only ever replaced.
 func (s *State) duplicate() (*State, error) {
 	x := s.snapshot().withoutInventories()
-	x.Policy = &Policy{}
+	x.Policy = &Policy{} // That saves encoding it. The real one is put back below, with its indexes.
 	c, err := Restore(s.encode(x), s.newest)
 	if err == nil {
 		c.Policy, c.index, c.relations = s.Policy, s.index, s.relations
@@ -77,7 +81,8 @@ func (s *State) duplicate() (*State, error) {
 	return c, err
 }
 
-// Restore reads a snapshot. newest is as in New. Errors wrap ErrVersion or ErrMessage.
+// Restore returns the state that a snapshot describes. newest is the newest version of the protocol that this process
+// knows. Errors wrap ErrVersion or ErrMessage.
 func Restore(b []byte, newest uint8) (*State, error) {
 	version, body, err := readHeader(b, "RS", newest)
 	if err != nil {
@@ -119,6 +124,7 @@ func (s *State) Checksum() uint64 {
 	b := snapshotCodec().Append([]byte{s.Version}, s.Version, x)
 	h := fnv.New64a()
 	h.Write(b)
+	// The records were left out above. They are added one by one, without their texts.
 	var bare Record
 	for _, r := range s.OrderedRecords() {
 		bare = r.WithoutTexts()

@@ -15,6 +15,11 @@ import (
 // A move that stops the service takes two steps, so that a working service is not stopped for a node that cannot run
 // it. First the state puts a request into Effects.Moves. The owner then has the next node validate the service, and
 // sends that request only if the validation passes. A virtual machine migrates without this step.
+//
+// A Record is the state of one service, or of one instance of a clone, and its owner is the node that runs it. A
+// placement is the scheduler's choice of a node, and a Decision is an entry in the history that "haobox why" prints. A
+// failback moves a running service to a node that it prefers. lc.loading is true while some member has yet to load the
+// newest configuration.
 
 // startIfPossible starts a stopped service if nothing is in the way and some node may run it. Otherwise it records why
 // not. A new service without autostart is disabled instead.
@@ -24,12 +29,12 @@ func (lc *lifecycle) startIfPossible(r *Record) {
 	case obstacle != noObstacle:
 		lc.deferStart(r, obstacle)
 		return
-	case lc.PolicyOf(r).Instances > 0:
+	case lc.PolicyOf(r).Instances > 0: // Its clone has a fixed number of instances, and not one on each node.
 		lc.startBestInstances(r)
 	default:
 		lc.startAsPlaced(r, lc.placer.placeAgain(r))
 	}
-	if r.State == api.ServiceStopped && r.Task == record.NoTask {
+	if r.State == api.ServiceStopped && r.Task == record.NoTask { // It has not started, so arrange another try.
 		lc.retryAfterConfigLoad(r)
 		lc.retryAfterBan(r)
 	}
@@ -79,10 +84,11 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 		}
 		return
 	}
-	makingRoom := lc.displace(r)
+	makingRoom := lc.displace(r) // An exclusive service may have a less important one stopped.
 	if makingRoom {
 		return
 	}
+	// A node that only an exclusive service rules out may become free.
 	if slices.ContainsFunc(placement.Candidates, scheduler.Candidate.Occupied) {
 		r.RetryLater(lc.now + int64(record.RetryAfter.Seconds()))
 	}
@@ -90,6 +96,7 @@ func (lc *lifecycle) startAsPlaced(r *Record, placement scheduler.Placement) {
 		Service: r.Name, From: api.ServiceStopped, To: api.ServiceStopped, Why: "no node may run it",
 		Candidates: placement.Candidates,
 	})
+	// A request that has been waiting for room fails now, unless a service has been told to stop for it.
 	if !r.Displacing {
 		lc.replyToRequester(r, api.ResultNotExclusive)
 	}
@@ -103,6 +110,8 @@ func (lc *lifecycle) moveAway(r *Record) {
 	}
 	lc.retryAfterConfigLoad(r)
 	best := lc.placer.Place(r, 0).Node
+	// unhealthy is the index of another node on which the health check has lately failed, or -1. Any such node keeps
+	// the service where it is, even if best is a third one, so that a standby does not repeat a move that has failed.
 	unhealthy := slices.IndexFunc(lc.Nodes, func(n *Node) bool {
 		return n.ID != r.Owner && r.UnhealthyOn(n.ID, lc.now)
 	})
@@ -114,6 +123,7 @@ func (lc *lifecycle) moveAway(r *Record) {
 			Service: r.Name, From: r.State, To: r.State,
 			Why: "no other node may run it: it stays on " + lc.NodeName(r.Owner) + ", which is on standby",
 		})
+	// Even the best node lacks something that the service needs.
 	case len(lc.Node(best).Readiness.Of(r.Name)) > 0 && !lc.PolicyOf(r).StopsOnStandby:
 		lc.addDecision(Decision{
 			Service: r.Name, From: r.State, To: r.State,
@@ -161,6 +171,7 @@ func (lc *lifecycle) failBack(r *Record, id cluster.NodeID, validated bool) {
 	lc.log(r.Owner, platform.LevelNotice, r, "%s %s to better node %s", word, r.Name, lc.NodeName(id))
 	why := "its failover domain prefers " + lc.NodeName(id)
 	service := lc.placer.schedulerService(r)
+	// Rate says which of the preferred conditions hold on a node. Its second argument is for plans of several moves.
 	if len(lc.PolicyOf(r).Prefer) > 0 && service.Rate(id, nil).Prefer != service.Rate(r.Owner, nil).Prefer {
 		why = "its conditions prefer " + lc.NodeName(id)
 	}
@@ -209,7 +220,9 @@ func (lc *lifecycle) startDependents(r *Record) {
 // r is the instance that could start. Others that have just failed, or that a person has stopped, are left out.
 func (lc *lifecycle) startBestInstances(r *Record) {
 	all := lc.RecordsOf(lc.PolicyOf(r).InstanceOf)
+	// Each pass starts one instance. Once enough are running, the rest have an obstacle, so no node is left.
 	for range all {
+		// Let the scheduler choose among the nodes of all instances, except those in Tried, which cannot start now.
 		service := lc.placer.configured(r, assumptions{})
 		service.Only = 0
 		for _, x := range all {

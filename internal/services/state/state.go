@@ -8,6 +8,8 @@ import "github.com/haobox/haobox/internal/services/record"
 // State itself only passes each message on to one of its parts. A part has a field for each other part that it uses,
 // and New shows all of these dependencies.
 type State struct {
+	// Journal collects the effects of a message, such as log lines and replies. It embeds the Store, which holds the
+	// replicated data: the nodes, the settings, and a Record for each service.
 	*Journal
 
 	// Other packages ask these parts questions.
@@ -33,8 +35,9 @@ type State struct {
 
 	// newest is the newest version of the protocol that this process knows. It is not replicated.
 	newest uint8
-	// settled says that the last call of settle has left nothing to do. It only saves work, and is false after
-	// Restore. So one member may call settle where another does not, and that extra call must change nothing.
+	// settled says that settle, which carries out the consequences of a message, has left nothing to do. The flag only
+	// saves work, and is false after a snapshot was restored. So one member may call settle where another does not,
+	// and that extra call must change nothing.
 	settled bool
 }
 

@@ -1,3 +1,12 @@
+// This file has the data of rgmanager's replicated state machine, and the queries on them. The terms are:
+//
+//   - The "group" consists of the rgmanagers of all nodes, and a "view" is one membership of it. A "ring" is one
+//     membership of corosync; later rings have higher numbers. A "working" member has joined, and acts on its tasks.
+//   - The "policy" is the part of cluster.conf on which the group decides.
+//   - A clone runs on several nodes. Each of its "instances" has a record, named BASE@NODE after its "base" name.
+//   - A node that has gone is "safe" once it is known to run no services. A SafeMsg passes on fenced's word for that.
+//   - During an "adoption", haobox takes over services that other cluster software has started.
+
 package state
 
 import (
@@ -108,7 +117,8 @@ func (s *Store) NodeName(id cluster.NodeID) string {
 	return fmt.Sprintf("node%d", id)
 }
 
-// Unmanaged reports whether rgmanager leaves a service alone, because a person wants that, or until its refresh ends.
+// Unmanaged reports whether rgmanager leaves a service alone: it is frozen, maintenance mode is on, or the nodes are
+// still probing for it in a refresh.
 func (s *Store) Unmanaged(r *Record) bool {
 	return s.LeftAlone(r) || r.Refresh.Phase != record.NoRefresh
 }
@@ -131,7 +141,7 @@ func (s *Store) OwnerLost(r *Record) bool {
 		return false
 	}
 	n := s.Node(r.Owner)
-	return !n.Alive() || n.Instance != r.OwnerInstance
+	return !n.Alive() || n.Instance != r.OwnerInstance // Another Instance means that its rgmanager has restarted.
 }
 
 // UnknownNodes returns the nodes that may run services which the records do not show.
@@ -183,6 +193,7 @@ func (s *Store) OrderedRecords() []*Record {
 // PolicyOf returns the policy of a service. For one that was removed, that is an empty one.
 func (s *Store) PolicyOf(r *Record) *ServicePolicy {
 	all := s.Policy.Services
+	// The record caches its index. The function checks that cached index, and s.index is the fallback.
 	if i, ok := r.FindPolicy(func(i int) bool { return i < len(all) && all[i].Name == r.Name }, s.index); ok {
 		return &all[i]
 	}
@@ -231,7 +242,7 @@ func (s *Store) RecordsOf(base string) []*Record {
 // instances.
 func (s *Store) Promoters(base string) []*Record { return s.records(s.relations.promotedBy[base]) }
 
-// dependents returns the services that name a subject.
+// dependents returns the services whose constraints name a subject, such as the base name of another service.
 func (s *Store) dependents(subject string) []*Record { return s.records(s.relations.namedBy[subject]) }
 
 func (s *Store) records(names []string) (all []*Record) {
@@ -292,10 +303,10 @@ func (s *Store) AcceptsSafe(m SafeMsg) bool {
 	if n == nil || n.Member {
 		return false
 	}
-	// A node that has only left in order may still be proven off.
+	// MayBeOn marks a node that is safe only because it has left in order. The proof that it is off is still news.
 	provesOff := n.MayBeOn && !m.Left
 	switch {
-	case n.Safe && !provesOff:
+	case n.Safe && !provesOff: // The report says nothing new.
 		return false
 	case m.Ring < n.GoneRing: // The report is about an earlier absence, and the node has been back since.
 		return false
@@ -320,7 +331,7 @@ func (s *Store) acceptsIdle(n *Node, ring uint64) bool {
 	case s.Adopting(): // The services there were never rgmanager's to stop.
 		return false
 	}
-	return !n.ServicesKnown || len(s.stoppedIfIdle(n.ID)) > 0
+	return !n.ServicesKnown || len(s.stoppedIfIdle(n.ID)) > 0 // Otherwise the report would change nothing.
 }
 
 // stoppedIfIdle returns the services of a node that have stopped if it is idle. A virtual machine is not among them,
@@ -364,7 +375,7 @@ func (s *Store) unfencedNodes() (out []cluster.NodeID) {
 	return out
 }
 
-// gone reports whether a node is no working member.
+// gone reports whether a node is not a working member. That is also true of an unknown node.
 func (s *Store) gone(id cluster.NodeID) bool { return !s.Node(id).Alive() }
 
 // dependentsOf returns the services that name r.
@@ -401,13 +412,14 @@ func (s *Store) running() scheduler.Running {
 	return s.loads
 }
 
-// moveLoad counts a service on its host instead of on the former one. Either may be 0.
+// moveLoad updates the cached loads after a service has left the node former. It now counts on r.Host(), which as a
+// rule is its owner. Either may be 0.
 func (s *Store) moveLoad(r *Record, former cluster.NodeID) {
 	if s.loads == nil || r.Host() == former {
 		return
 	}
 	if s.PolicyOf(r).InstanceOf != "" {
-		return // Instances are no load.
+		return // Instances of clones do not count.
 	}
 	exclusive := s.PolicyOf(r).Exclusive
 	if former != 0 {
@@ -442,7 +454,7 @@ func (s *Store) conditionOf(service string, c scheduler.Candidate) string {
 	if int(c.Condition) > len(list) {
 		return ""
 	}
-	return list[c.Condition-1].String()
+	return list[c.Condition-1].String() // Condition counts from 1.
 }
 
 // destination returns " to NODE" or " on NODE" if a request names a node, and otherwise "".

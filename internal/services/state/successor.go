@@ -22,6 +22,9 @@ import (
 // So a service may be running on its successor without the state knowing it. To end an appointment, the state revokes
 // it, and the successor confirms that by resigning. This file is the replicated part, and executor/takeover.go has
 // what nodes do. See also docs/rules/fencing.md.
+//
+// If the successor does not answer, the appointer "dismisses" it once its lease has run out. A successor reserves the
+// capacity that its service would use. A node that is not a member is "Safe" if it is off or has left cleanly.
 
 // Successors keeps the appointments of successors. A service has at most one successor. An appointment ends only when
 // the successor can no longer use it: it has resigned, claimed the service, left, is off, or its lease has run out.
@@ -34,10 +37,12 @@ type Successors struct {
 
 // applySuccessor takes changes of appointments.
 func (su *Successors) applySuccessor(m SuccessorMsg) {
-	// After a failover every successor resigns. None of those messages may cost a look at all services.
+	// After a failover every successor resigns. A message with nothing but resignations is marked as affecting no
+	// other service, which saves a pass over all of them.
 	su.out.NoneAffected = !slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op != OpResign })
 	if slices.ContainsFunc(m, func(x SuccessorItem) bool { return x.Op == OpResign || x.Op == OpDismiss }) {
-		su.markDirty(mayBeUnblocked, su.dependents(capacitySubject)...) // a successor reserves its share
+		// The successor's reservation ends, so services that wait for capacity may fit now.
+		su.markDirty(mayBeUnblocked, su.dependents(capacitySubject)...)
 	}
 	for _, x := range m {
 		switch r := su.Records[x.Service]; {
@@ -52,7 +57,7 @@ func (su *Successors) applySuccessor(m SuccessorMsg) {
 		case x.Op == OpResign:
 			r.EndAppointment()
 			su.out.Resigned = append(su.out.Resigned, r)
-		default:
+		default: // OpClaim
 			su.applyClaim(r)
 		}
 	}
@@ -79,9 +84,9 @@ func (su *Successors) changeAppointment(r *Record, x SuccessorItem) {
 	}
 }
 
-// applyClaim makes the successor the owner. Whoever was told to start the service
-// meanwhile has not begun, because of WaitsForSuccessor. If the service is no longer
-// wanted, the successor stops it and resigns.
+// applyClaim makes the successor the owner. A node that was told to start the service meanwhile has not begun,
+// because it waits for the end of the appointment. If the service is no longer wanted or does not fit, the appointment
+// is revoked instead. The successor then stops the service and resigns.
 func (su *Successors) applyClaim(r *Record) {
 	n := su.sender()
 	unwanted := r.State == api.ServiceDisabled || !r.MayStart() || r.StopsForGood()
@@ -145,9 +150,13 @@ func (su *Successors) isSuccessor(id cluster.NodeID) bool {
 	return slices.ContainsFunc(su.OrderedRecords(), func(r *Record) bool { return r.Successor == id })
 }
 
-// MayHaveSuccessor reports whether the next node of a service can be chosen in advance. A
-// guest must be probed for on all nodes first, and event scripts may choose otherwise. An instance never
-// moves. OCF agents need attributes and notices for a promotion, and there are none while the ring stands still.
+// MayHaveSuccessor reports whether the next node of a service can be chosen in advance. The main exceptions are:
+//
+//   - A virtual machine that can migrate (Migratory) must first be probed for on all nodes.
+//   - An instance of a clone never moves.
+//   - With central processing, event scripts (Triggers) may choose another node.
+//   - An OCF agent needs attributes and notices for a promotion, and there are none while corosync delivers no
+//     messages. Only the promotion of a synchronous standby works without them.
 func (su *Successors) MayHaveSuccessor(r *Record) bool {
 	p := su.PolicyOf(r)
 	switch {
@@ -163,10 +172,10 @@ func (su *Successors) MayHaveSuccessor(r *Record) bool {
 
 const (
 	// SuccessorLease is how long a successor may use its appointment after it has sent a heartbeat that the appointer
-	// has echoed. Ours: less than the 22 s that corosync needs with cman's default token.
+	// has echoed. Our choice: less than the 22 s that corosync needs with cman's default token.
 	SuccessorLease = 15 * time.Second
 	// SuccessorLimit is how long a service waits for a successor that is silent, from the last heartbeat
-	// that the appointer has heard. Ours: SuccessorLease, and 2 s for clocks that differ in speed.
+	// that the appointer has heard. Our choice: SuccessorLease, and 2 s for clocks that differ in speed.
 	SuccessorLimit = SuccessorLease + 2*time.Second
 )
 
@@ -259,7 +268,7 @@ func (su *Successors) MayTakeOver(r *Record, successor *Node, takingOver func(se
 		return false
 	}
 	running := scheduler.Running{successor.ID: su.running()[successor.ID]}
-	if su.Policy.anyExclusive() { // otherwise the load refuses nobody, and this look at all services is saved
+	if su.Policy.anyExclusive() { // Without an exclusive service, the other takeovers make no difference.
 		for _, o := range su.OrderedRecords() {
 			if takingOver(o.Name) {
 				running.Add(scheduler.Service{Owner: successor.ID, Exclusive: su.PolicyOf(o).Exclusive})

@@ -16,11 +16,12 @@ import (
 //
 //   - A service stays on its owner if it runs there. Otherwise it belongs to the one node where it was found. The node
 //     where it stays is the keeper.
-//   - All other nodes where something of it was found are strays. They stop it first.
+//   - All other nodes where something of it was found are strays. They stop it first, which is called clearing.
 //   - Nothing is started or promoted while a node that may run the service has not answered. Such a reason to do
 //     nothing is a doubt. It leaves the service unmanaged until a later refresh.
 //
 // The answers that say that something may be running are ordered: SeenFault, SeenPart, SeenPromoted, SeenWhole.
+// They mean a failed check, some resources running, those with the promoted role running, and all of them running.
 // Where(least, most) returns the nodes whose answers lie in that range, including both ends.
 
 // verdict is what the answers about one service call for.
@@ -37,7 +38,9 @@ type verdict struct {
 func (v verdict) moves(r *Record) bool { return v.keeper != 0 && v.keeper != r.Owner }
 
 // concludeRefresh acts on the answers about a service and the services related to it, which form its group. It reports
-// false if some answers are missing. A preview only collects the answers for a forecast, and corrects nothing.
+// whether it has taken a step, which may be to ask again or to clear strays; it is then called again later. While
+// answers are missing, the group is empty, and it reports false. A preview only collects the answers for a forecast,
+// and corrects nothing.
 func (rf *refresher) concludeRefresh(r *Record) bool {
 	if r.Refresh.Preview {
 		r.EndPreview(rf.event())
@@ -52,6 +55,7 @@ func (rf *refresher) concludeRefresh(r *Record) bool {
 			return true
 		}
 		verdicts[i] = rf.verdictFor(x)
+		// Only one service is cleared at a time, and no record is corrected before all strays of the group are gone.
 		if verdicts[i].doubt == "" && len(verdicts[i].strays) > 0 {
 			rf.clearStrays(x, verdicts[i])
 			return true
@@ -186,6 +190,7 @@ func (rf *refresher) isSilent(r *Record, n *Node) bool {
 	case n.Member: // It has yet to join.
 		return true
 	}
+	// A node that has left counts unless it is known to run only what the records say, and they give it nothing.
 	return !n.ServicesKnown || rf.IsOwnerOrSuccessor(n.ID)
 }
 
@@ -225,7 +230,7 @@ func (rf *refresher) correctRecord(r *Record, v verdict) (next func()) {
 	rf.out.Refreshed = append(rf.out.Refreshed, r)
 	moves := v.moves(r)
 	switch {
-	case moves && start:
+	case moves && start: // The service has no owner until next starts it on the keeper.
 		r.LoseOwner(rf.event(), r.LocationKnown)
 	case moves:
 		rf.lifecycle.adopt(r, rf.Node(v.keeper))
@@ -274,7 +279,7 @@ func (rf *refresher) recoverMissing(r *Record, atOwner record.ProbeResult) {
 	default:
 		decision.Why = "it is no longer running on " + owner + ", and was not found on another node"
 		rf.addDecision(decision)
-		if p.Migratory {
+		if p.Migratory { // All nodes have just looked for this virtual machine, so its start needs no more probes.
 			r.MarkProbed()
 		}
 		rf.lifecycle.stopToRecover(r, record.AfterStopRecover, "")
@@ -294,7 +299,8 @@ func (rf *refresher) resumeManaging(r *Record) {
 }
 
 // acceptPromoted serves a Promote for a service whose refresh is undecided. A person may accept a synchronous instance
-// that was promoted by hand.
+// that was promoted by hand, which is a database with synchronous replication. Any other request gets ResultFrozen,
+// because the service is still unmanaged.
 func (rf *refresher) acceptPromoted(r *Record, q Promote) api.Result {
 	switch {
 	case rf.PolicyOf(r).Synchronous() == "":

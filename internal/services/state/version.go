@@ -6,11 +6,13 @@ import "errors"
 // all of them know (cluster.Versioned). A version is the bytes of messages and snapshots, and all that Apply decides.
 // CONTRIBUTING.md says how to make a new one.
 const (
-	// Version is the newest version that this release knows. Version 9 has the temporary standby, the outages in
-	// Readiness, the kind of a page's last answer, record.Blame, record.Reevaluation, bans that double, and the
-	// recovery from failed health checks that disruption.go describes. Its stamps have the cluster time.
+	// Version is the newest version that this release knows. Version 9 adds to version 8:
+	//   - the temporary standby, and the outages in Readiness;
+	//   - record.Blame, record.Reevaluation, and bans that double in length;
+	//   - the kind of a checked page's last answer, and the recovery from failed health checks (disruption.go);
+	//   - the cluster time in the stamp that begins each message.
 	Version = 9
-	// Oldest is the oldest one, that of 0.3.0.
+	// Oldest is the oldest version that this release knows, that of release 0.3.0.
 	Oldest = 8
 	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has
 	// one more field, Record.FailedAttempts, and decides differently in retryDelay.
@@ -35,7 +37,7 @@ func (s *State) WithVersion(version uint8) *State {
 	return restored
 }
 
-// countFailedAttempt notes an attempt in which no node could start a service.
+// countFailedAttempt notes an attempt in which no node could start a service. Only TestVersion has that counter.
 func (fs *Failures) countFailedAttempt(r *Record) {
 	if fs.Version >= TestVersion {
 		r.CountFailedAttempt()
@@ -45,15 +47,19 @@ func (fs *Failures) countFailedAttempt(r *Record) {
 // retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
 func (fs *Failures) retryDelay(r *Record) int64 {
 	delay := r.Pause()
+	// A node's promotion score has risen since it was tried, so an early retry may work. That is done only in the
+	// first rounds of failures.
 	if r.Rescored && r.Rounds < backoffRounds {
 		return rescoredRetry
 	}
+	// A sensor has only ping resources, and has to notice quickly that a router is back.
 	if fs.PolicyOf(r).Sensor {
 		return sensorRetry
 	}
 	if fs.Version < TestVersion {
 		return delay
 	}
+	// This rule exists only so that TestVersion decides differently from Version.
 	if r.FailedAttempts == 1 {
 		return delay / 2
 	}

@@ -29,7 +29,8 @@ var (
 	}
 )
 
-// A message has texts from outside, which are cut. A snapshot must be an exact copy, so its texts have no limit.
+// A message has texts from outside, which are cut to maxName bytes. A snapshot must be an exact copy, so its texts
+// have no limit.
 var (
 	messageCodec  = sync.OnceValue(func() *codec.Codec { return newCodec(maxName) })
 	snapshotCodec = sync.OnceValue(func() *codec.Codec { return newCodec(0) })
@@ -43,8 +44,9 @@ func newCodec(maxText int) *codec.Codec {
 type Stamp struct {
 	// Version is the version of the protocol that the members have agreed on.
 	Version uint8
-	// At is the sender's cluster time (cluster.Clock) in Unix seconds, and in version 8 its time of day. It is the
-	// only time that decisions see, so all times in the state are of this kind.
+	// At is the sender's cluster time (cluster.Clock) in Unix seconds. In version 8 of the protocol, it is the
+	// sender's system clock instead. It is the only time that decisions see, so all times in the state are of this
+	// kind.
 	At int64
 }
 
@@ -54,14 +56,15 @@ type envelope struct {
 	Message Message `cbor:"2,keyasint,omitempty"`
 }
 
-// encode returns 'R' @0, 'G' @1, uint8 version @2, uint8 index in messageTypes @3, and the envelope @4.
+// encode returns the letters "RG", one byte with the version, one with the index in messageTypes, and the envelope as
+// CBOR. The type of m must be in messageTypes.
 func (s Stamp) encode(m Message) []byte {
 	i := slices.IndexFunc(messageTypes, func(x Message) bool { return reflect.TypeOf(x) == reflect.TypeOf(m) })
 	return messageCodec().Append([]byte{'R', 'G', s.Version, byte(i)}, s.Version, envelope{s.At, m})
 }
 
-// readHeader checks the two letters and the version that b begins with. All releases have these three bytes, so each
-// can name a version that it does not know.
+// readHeader checks the two letters and the version that b begins with. The letters are "RG" for a message, and "RS"
+// for a snapshot. All releases have these three bytes, so each can name a version that it does not know.
 func readHeader(b []byte, letters string, newest uint8) (version uint8, body []byte, err error) {
 	if len(b) < 3 || string(b[:2]) != letters {
 		return 0, nil, fmt.Errorf("%d bytes: %w", len(b), ErrMessage)
@@ -85,6 +88,7 @@ func (s *State) Decode(b []byte) (Message, Stamp, error) {
 	if len(body) == 0 || int(body[0]) >= len(messageTypes) {
 		return nil, Stamp{}, fmt.Errorf("an unknown type: %w", ErrMessage)
 	}
+	// The codec learns the type of the message from the empty one that is in the envelope already.
 	e := envelope{Message: reflect.New(reflect.TypeOf(messageTypes[body[0]])).Interface().(Message)}
 	if err := messageCodec().Decode(body[1:], version, &e); err != nil {
 		return nil, Stamp{}, fmt.Errorf("%w: %w", err, ErrMessage)

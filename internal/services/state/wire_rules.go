@@ -1,3 +1,6 @@
+// This file has the checks that the decoder applies to rgmanager's messages and snapshots. Each rule holds for all
+// values of its type, wherever they occur. One value that breaks a rule makes the whole message invalid.
+
 package state
 
 import (
@@ -49,7 +52,7 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]resource.Problem](resource.MaxProblems), codec.MaxLen[[]resource.Digest](resource.MaxDigests),
 		codec.MaxLen[[]api.Finding](maxFindings), codec.MaxLen[[]byte](MaxPreflight),
 
-		// Each Range is for the enumeration that its constant belongs to, and names the last value of that.
+		// Each Range limits one enumeration, which the type of its constants selects, to its first and last value.
 		codec.Range(0, record.TaskProbe), codec.Range(0, record.AfterStopRemove), codec.Range(0, record.Revoked),
 		codec.Range(0, record.RefreshUndecided), codec.Range(0, opCount-1), codec.Range(0, pairOpCount-1),
 		codec.Range(ReportDone, reportCount-1), codec.Range(0, recoverFence),
@@ -61,6 +64,7 @@ func wireRules() []codec.Rule {
 	}
 }
 
+// checkPolicy refuses nodes without an ID, and services without a unique name or with a negative limit.
 func checkPolicy(p *Policy) error {
 	for _, n := range p.Nodes {
 		if n.ID == 0 {
@@ -80,6 +84,7 @@ func checkPolicy(p *Policy) error {
 	return nil
 }
 
+// checkRecord refuses a record without a name, with an unknown state, or with an empty entry in its queue.
 func checkRecord(r *Record) error {
 	knownState := r.State >= api.ServiceStopped && r.State <= api.ServiceMigrating
 	if r.Name == "" || !knownState {
@@ -93,7 +98,7 @@ func checkRecord(r *Record) error {
 	return nil
 }
 
-// checkPair makes sure that a pair fits into a Setting.
+// checkPair makes sure that a pair fits into the text of a Setting, which has the two names with a blank between them.
 func checkPair(p *Pair) error {
 	if len(p.Primary)+len(p.SyncStandby) >= maxName {
 		return errors.New("the names of a pair are too long")
@@ -101,8 +106,8 @@ func checkPair(p *Pair) error {
 	return nil
 }
 
-// checkPosition makes sure that a position comes back from its text, which is its form in a Setting. All empty
-// positions become the zero value.
+// checkPosition makes sure that a database's position survives being saved as the text of a Setting and parsed again.
+// It replaces the position with the parsed one, so that all empty positions become the zero value.
 func checkPosition(p *resource.Position) error {
 	text := p.Text()
 	// If the text cannot be parsed, the result is the zero value. That has another text, so the comparison fails.

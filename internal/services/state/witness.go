@@ -23,6 +23,10 @@ import (
 //
 // The fallback is a witness that confirms commits in the standby's place until the withdrawal is saved. The result of
 // the proof is called the successor here. It has nothing to do with Record.Successor.
+//
+// A standby's "right" is the right to be promoted without an administrator (record.Synced). It ends when the standby
+// restarts. A "role" is the service that promotes the database, and r is always its record. Each new pair has a higher
+// Counter; the revisions of one pair share it. A position says how much data an instance of the database has.
 
 // Witnesses is a promise of a primary: each commit is on the disk of Standby or of Fallback, until the withdrawal of
 // this promise is on the disk of Standby, or on those of Need of the Nodes. The zero value promises nothing.
@@ -67,7 +71,8 @@ func (p Pair) WithoutStandby(now int64) Pair {
 // Claimant returns the standby that other nodes may regard as synchronous, or "".
 func (p Pair) Claimant() string { return cmp.Or(p.SyncStandby, p.Witnesses.Standby) }
 
-// Roles returns the services that promote a synchronous resource.
+// Roles returns the services that promote a synchronous resource, one for each such resource. Promoters returns
+// several records only for the instances of one clone, so the first can stand for all.
 func (ps *Pairs) Roles() (all []*Record) {
 	for _, clone := range ps.relations.promoted {
 		if roles := ps.Promoters(clone); roles != nil && ps.PolicyOf(roles[0]).Synchronous() == clone {
@@ -78,6 +83,8 @@ func (ps *Pairs) Roles() (all []*Record) {
 }
 
 // FirstHand reports whether the pair comes from a primary that is present, and not only from the disk of some node.
+// The running cluster must have seen that primary get the role (Confirmed). No other node may have got the role since
+// (LentTo), because that node could have saved a newer pair.
 func (ps *Pairs) FirstHand(r *Record) bool {
 	n := ps.NodeNamed(ps.PairOf(r).Primary)
 	return n.Alive() && r.Confirmed == n.ID && r.LentTo == 0
@@ -109,7 +116,7 @@ func (ps *Pairs) hasSaved(r *Record, node string) bool {
 	return x.Node != 0 && x.Revision == ps.PairOf(r).Revision
 }
 
-// silentWitnesses returns the witnesses without such a receipt.
+// silentWitnesses returns the witnesses that are not known to have saved the present revision of the pair.
 func (ps *Pairs) silentWitnesses(r *Record) []string {
 	return slices.DeleteFunc(strings.Fields(ps.PairOf(r).Witnesses.Nodes),
 		func(node string) bool { return ps.hasSaved(r, node) })
@@ -159,6 +166,7 @@ func (pl *Placer) PlanWitnesses(r *Record, votes Votes) Witnesses {
 		}
 	}
 	// Count the witnesses that are left if the cluster loses the standby, and then as many others as quorum allows.
+	// Those with the fewest votes go first, because that loses the most of them.
 	need, spare := len(names), votes.Spare-votes.Of(standby)
 	for _, weight := range slices.Sorted(slices.Values(weights)) {
 		spare -= weight
@@ -169,8 +177,9 @@ func (pl *Placer) PlanWitnesses(r *Record, votes Votes) Witnesses {
 	if need == 0 {
 		return Witnesses{}
 	}
-	// A majority that has the standby also has at least half of all nodes, rounded down, as witnesses. So few may be
-	// enough to save the withdrawal, as long as each such majority has one of them.
+	// Need may be lower still, as long as the proof can succeed after a power loss. A majority of all N nodes that has
+	// the standby also has N/2 witnesses, rounded down. So at most len(names)-N/2 witnesses are silent, and the proof
+	// requires Need to be greater than that.
 	need = max(1, min(need, len(names)+1-len(pl.Policy.Nodes)/2))
 	w := Witnesses{Standby: pair.SyncStandby, Nodes: strings.Join(names, " "), Need: need}
 	// The proof needs the data of the fallback. With a higher Need, a majority could lack that node.
@@ -193,7 +202,8 @@ func (pl *Placer) planFallback(r *Record, witnesses []string) string {
 	return name
 }
 
-// bestWitness returns the one of some followers that is a witness, and would be the best synchronous standby.
+// bestWitness chooses among the followers that are witnesses, and returns the one that would be the best synchronous
+// standby. A follower is a standby that streams from the primary.
 func (pl *Placer) bestWitness(r *Record, followers []resource.Follower, witnesses []string) (name string, found bool) {
 	followers = slices.DeleteFunc(slices.Clone(followers),
 		func(f resource.Follower) bool { return !slices.Contains(witnesses, f.Node) })
@@ -241,6 +251,7 @@ func (ps *Pairs) Successor(r *Record) (string, api.Wait) {
 func (ps *Pairs) furthest(r *Record, fallback string) (string, api.Wait) {
 	pair := ps.PairOf(r)
 	best, last := pair.SyncStandby, ps.Settings.LastKnown(pair.Service)
+	// own is the position of the standby, and other that of the fallback. Without a fallback, both are the standby's.
 	own, other := ps.positionOn(r, best), ps.positionOn(r, cmp.Or(fallback, best))
 	promotedSince := func(p resource.Position) bool { return p.Timeline() != last.Timeline() }
 	switch unread := ps.Unread(r); {
@@ -272,7 +283,8 @@ func (ps *Pairs) IsSuccessor(r *Record, id cluster.NodeID) bool {
 	return node == ps.NodeName(id)
 }
 
-// takeReceipt takes the receipt of the sender.
+// takeReceipt records a receipt from the message that is being applied. It counts only if its sender is a working
+// member, and speaks for itself.
 func (ps *Pairs) takeReceipt(r *Record, x record.Receipt) {
 	if ps.sender().Alive() && x.Node == ps.from.Node {
 		ps.withEvidence(r, func() { r.NoteReceipt(x) })

@@ -21,6 +21,9 @@ import (
 
 // To come through means to run and to serve clients, on the Terms that the caller sets. The services that are judged
 // together are the subjects. The zero Verdict is a pass.
+//
+// A service is up when its resources have started, whatever its health is. The methods Busy, Unproven and Unhealthy of
+// api.Service each return a phrase that describes that condition, or "" if it does not hold.
 
 // Forever is a limit of Terms that is never reached.
 const Forever = time.Duration(math.MaxInt64)
@@ -28,7 +31,7 @@ const Forever = time.Duration(math.MaxInt64)
 // Terms say how a service was before, and how long it gets. With the zero value, all of it must run and serve as soon
 // as the cluster has finished with it.
 type Terms struct {
-	// Failures are those that were counted before. Last is compared if it is set, and otherwise Count.
+	// Failures are those that were counted before. HasFailed compares the present ones with them.
 	Failures api.Failures
 	// Unhealthy says that it did not serve before, so that neither its health nor its recovery is held against it.
 	Unhealthy bool
@@ -69,7 +72,8 @@ func Since(before *api.Service) Terms {
 	}
 }
 
-// HasFailed reports whether a failure of the service has been counted since.
+// HasFailed reports whether the service has had a failure after those in t.Failures. It compares the times of the last
+// failure if the terms have one, and otherwise the counts.
 func (t Terms) HasFailed(s *api.Service) bool {
 	if t.Failures.Last.IsZero() {
 		return s.Failures.Count > t.Failures.Count
@@ -142,13 +146,14 @@ type Watch struct{ seen map[string]*history }
 
 // history is what a Watch remembers of a service. A time says since when something has been so without a break.
 type history struct {
-	owner                                 string
+	owner string
+	// These say since when it has been down, has failed its health check, has answered with errors, and has served.
 	down, failing, rejected, healthySince time.Time
 	// series is when the present health state began, in cluster time. If that changes, rejected begins again.
 	series time.Time
 	// held says that the service has served for its Terms.Hold on owner.
 	held bool
-	// trouble is the last one on owner, and elsewhere is Verdict.Elsewhere.
+	// trouble describes the last fault of its health on owner, and elsewhere is Verdict.Elsewhere.
 	trouble, elsewhere string
 }
 
@@ -182,19 +187,19 @@ func (w *Watch) Forget(service string) { delete(w.seen, service) }
 
 // Judge returns a verdict for each subject. st is the status that they are taken from.
 func (w *Watch) Judge(now time.Time, st *api.Status, subjects ...Subject) []Verdict {
-	l := moment{now: now}
-	l.anyBusy = slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Busy() != "" })
-	for _, x := range subjects {
-		l.working = l.working || l.busy(x.Service) != ""
-		if x.Patience == 0 && x.Service.Health.State == api.HealthPending {
-			l.starting = true
+	m := moment{now: now}
+	m.anyBusy = slices.ContainsFunc(st.Services, func(s api.Service) bool { return s.Busy() != "" })
+	for _, subject := range subjects {
+		m.working = m.working || m.busy(subject.Service) != ""
+		if subject.Patience == 0 && subject.Service.Health.State == api.HealthPending {
+			m.starting = true
 		}
 	}
 	all := make([]Verdict, len(subjects))
-	for i, x := range subjects {
-		h := w.updateHistory(x.Service)
-		all[i] = l.advance(x.Terms, *x.Service, h)
-		all[i].Name, all[i].Elsewhere = strings.TrimPrefix(x.Service.Name, "service:"), h.elsewhere
+	for i, subject := range subjects {
+		h := w.updateHistory(subject.Service)
+		all[i] = m.advance(subject.Terms, *subject.Service, h)
+		all[i].Name, all[i].Elsewhere = strings.TrimPrefix(subject.Service.Name, "service:"), h.elsewhere
 	}
 	return all
 }
@@ -233,19 +238,19 @@ type moment struct {
 
 // track returns for how long a condition has held without a break. It keeps the beginning in since, and resets that
 // when the condition does not hold. So it must be called for each status.
-func (l moment) track(since *time.Time, holds bool) time.Duration {
+func (m moment) track(since *time.Time, holds bool) time.Duration {
 	if !holds {
 		*since = time.Time{}
 		return 0
 	}
-	*since = cmp.Or(*since, l.now)
-	return l.now.Sub(*since)
+	*since = cmp.Or(*since, m.now)
+	return m.now.Sub(*since)
 }
 
 // busy says what the cluster is doing for a service, apart from checking its health, or returns "".
-func (l moment) busy(s *api.Service) string {
+func (m moment) busy(s *api.Service) string {
 	needsOthers := []api.Obstacle{api.WaitForDependency, api.WaitForCondition, api.WaitForInstance}
-	waitsForBusyOne := l.anyBusy && slices.Contains(needsOthers, s.Wait.For)
+	waitsForBusyOne := m.anyBusy && slices.Contains(needsOthers, s.Wait.For)
 	switch {
 	case s.Wait.For == api.WaitForHealth:
 		return ""
@@ -270,28 +275,28 @@ func (t Terms) excuse(s api.Service) api.Service {
 }
 
 // trackHold updates for how long a service has been serving, and sets h.held once that is Terms.Hold.
-func (l moment) trackHold(t Terms, serves bool, h *history) {
-	servedFor := l.track(&h.healthySince, serves)
+func (m moment) trackHold(t Terms, serves bool, h *history) {
+	servedFor := m.track(&h.healthySince, serves)
 	if t.Doubted && serves {
-		h.healthySince, servedFor = l.now, 0
+		h.healthySince, servedFor = m.now, 0
 	}
 	longEnough := h.held || servedFor >= t.Hold
 	h.held = serves && longEnough
 }
 
 // advance updates the timers of one service in h, and returns the verdict on it.
-func (l moment) advance(t Terms, s api.Service, h *history) Verdict {
+func (m moment) advance(t Terms, s api.Service, h *history) Verdict {
 	s = t.excuse(s)
-	busy := l.busy(&s)
+	busy := m.busy(&s)
 	hasNeededParts := t.Partial || s.Flags&api.FlagPartial == 0
 	whole := s.Up() && hasNeededParts
 	healthy := s.Unproven() == "" && s.Unhealthy() == ""
 	serves := whole && busy == "" && healthy
 
 	// Each timer must see each status, whatever the verdict is.
-	unhealthy := l.trackHealth(t, &s, h)
-	downFor := l.track(&h.down, !whole && !l.working)
-	l.trackHold(t, serves, h)
+	unhealthy := m.trackHealth(t, &s, h)
+	downFor := m.track(&h.down, !whole && !m.working)
+	m.trackHold(t, serves, h)
 
 	keepsFailing := t.Steady && s.Failures.Repeating && !serves
 	failureCounts := t.Strict || keepsFailing
@@ -318,17 +323,17 @@ func (l moment) advance(t Terms, s api.Service, h *history) Verdict {
 
 // trackHealth updates the timers of failing health in h. It says how the service has failed to serve for longer than
 // its terms allow, or returns "".
-func (l moment) trackHealth(t Terms, s *api.Service, h *history) string {
+func (m moment) trackHealth(t Terms, s *api.Service, h *history) string {
 	pending := s.Health.State == api.HealthPending
-	backendsStarting := l.working || l.starting
+	backendsStarting := m.working || m.starting
 	waits := t.Patience > 0 && backendsStarting
 	recovering := pending && s.Health.Recovering
 	failing := s.Unhealthy() != "" || recovering
-	failingFor := l.track(&h.failing, failing && !waits)
+	failingFor := m.track(&h.failing, failing && !waits)
 	if series := api.ClusterTime(s.Health.Since, s.ClockOffset); !h.series.Equal(series) {
 		h.series, h.rejected = series, time.Time{}
 	}
-	rejectedFor := l.track(&h.rejected, pending && s.Health.Rejected)
+	rejectedFor := m.track(&h.rejected, pending && s.Health.Rejected)
 	graceOver := t.Grace > 0 && failingFor >= t.Grace
 	switch {
 	case t.ErrorLimit > 0 && rejectedFor > t.ErrorLimit:
@@ -369,6 +374,7 @@ func down(s *api.Service, final bool) Verdict {
 	return v
 }
 
+// configured returns the name by which commands know a service.
 func configured(s *api.Service) string { return strings.TrimPrefix(s.ConfiguredName(), "service:") }
 
 func seeWhy(s *api.Service) string { return ` ("haobox why ` + configured(s) + `" has details)` }

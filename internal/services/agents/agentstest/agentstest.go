@@ -24,9 +24,9 @@ import (
 // InsideVariable is set in the namespaces.
 const InsideVariable = "HAOBOX_TEST_INSIDE"
 
-// Inside reports whether the test runs in its namespaces; if not, it has run
-// there when inside returns. bin needs the haobox binary in there.
-func Inside(t *testing.T, bin bool) bool {
+// Inside reports whether the test is running in its namespaces. If it is not, Inside runs the whole test there and
+// returns false, and the caller must return. withBinary builds haobox, and puts its path into HAOBOX_TEST_BINARY.
+func Inside(t *testing.T, withBinary bool) bool {
 	t.Helper()
 	if os.Getenv(InsideVariable) != "" {
 		return true
@@ -34,29 +34,31 @@ func Inside(t *testing.T, bin bool) bool {
 	testskip.IfForeign(t, "needs the servers of the build machine")
 	testskip.IfShort(t, "starts real servers")
 	t.Parallel()
-	Enter(t, bin)
+	Enter(t, withBinary)
 	return false
 }
 
-// Enter runs the test again in its namespaces.
-func Enter(t *testing.T, bin bool) {
+// Enter runs the test again in new namespaces, and fails unless it passes there. withBinary is as for Inside.
+func Enter(t *testing.T, withBinary bool) {
 	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	vars := append(os.Environ(), InsideVariable+"=1")
-	if bin {
+	if withBinary {
 		vars = append(vars, "HAOBOX_TEST_BINARY="+cmdtest.Build(t))
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
-	// The shell is the first process in there: it reaps what servers leave.
+	// The namespaces are those of mounts, network, host name and processes. The shell is process 1 there, and reaps
+	// the orphans of servers. The exit keeps it from replacing itself with the test.
 	cmd := exec.CommandContext(ctx, "unshare", "-m", "-n", "-u", "-p", "-f", "--mount-proc", "--kill-child",
 		"sh", "-c", `"$0" "$@"; exit $?`, self, "-test.run=^"+t.Name()+"$", "-test.count=1", "-test.v",
 		"-test.timeout=15m")
 	cmd.Env = vars
 	out, err := cmd.CombinedOutput()
+	// If the inner test has called platformtest.TimedOut, mark this one too, so that the test gate may repeat it.
 	if bytes.Contains(out, []byte("=== ATTR  "+t.Name()+" failure timeout\n")) {
 		platformtest.TimedOut(t, "in its namespaces:\n%s", out)
 	}
@@ -77,7 +79,7 @@ func Run(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// Private puts an empty file system over folders.
+// Private mounts an empty file system over each folder. Call it only inside the namespaces.
 func Private(t *testing.T, dirs ...string) {
 	t.Helper()
 	for _, d := range dirs {

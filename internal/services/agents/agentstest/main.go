@@ -14,15 +14,15 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// Main is the body of a TestMain. Some agents start this program again under their own name; self lists those that
-// the tests use, and the test binary then acts as that agent.
-func Main(m *testing.M, self ...func(agents.Machine) *agents.Agent) {
-	me := agents.Machine{Kill: proc.Kill, TryLock: proc.Hold, PID: os.Getpid(), Parent: os.Getppid(),
-		Reboot: func() error {
-			return os.ErrPermission
-		}}
-	for _, newAgent := range self {
-		if a := newAgent(me); filepath.Base(os.Args[0]) == a.Program() {
+// Main is the body of a TestMain. Some agents start this program again under their own name, and the test binary must
+// then act as that agent. constructors has one function for each such agent that the tests use.
+func Main(m *testing.M, constructors ...func(agents.Machine) *agents.Agent) {
+	machine := agents.Machine{
+		Kill: proc.Kill, TryLock: proc.Hold, PID: os.Getpid(), Parent: os.Getppid(),
+		Reboot: func() error { return os.ErrPermission }, // A test must never reboot the computer.
+	}
+	for _, newAgent := range constructors {
+		if a := newAgent(machine); filepath.Base(os.Args[0]) == a.Program() {
 			os.Exit(a.Main(context.Background(), host.Env(), os.Args))
 		}
 	}
@@ -34,9 +34,9 @@ func Main(m *testing.M, self ...func(agents.Machine) *agents.Agent) {
 // mountsVariable is set in the process that has a mount namespace of its own.
 const mountsVariable = "HAOBOX_PRIVATE_MOUNTS"
 
-// privateMounts starts this process again in a mount namespace of its own:
-// what the tests mount is then not kept busy by namespaces that others make
-// meanwhile. Where that does not work the tests run as they are.
+// privateMounts starts this process again in a mount namespace of its own. Otherwise a namespace that another process
+// creates meanwhile would inherit the tests' mounts, and keep them busy. It returns only if that is done already or is
+// not possible; the tests then run in the present namespace.
 func privateMounts() {
 	unshare, err := exec.LookPath("unshare")
 	if err != nil || os.Geteuid() != 0 {
@@ -46,7 +46,7 @@ func privateMounts() {
 		return
 	}
 	exe, err := os.Executable()
-	// In a container even root may not be allowed to.
+	// In a container even root may not be allowed to create a namespace, so try it first.
 	if err != nil || exec.Command(unshare, "--mount", "true").Run() != nil {
 		return
 	}

@@ -10,12 +10,15 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Network is a fake agents.Net. Asked counts the probes for a duplicate address.
+// Network is a fake agents.Net. It keeps the addresses in memory, and all its calls succeed.
 type Network struct {
+	// Current has the interfaces and their addresses.
 	Current platform.Network
-	Asked   int
-	Owner   string // who answers a probe
-	DeadNet bool   // nothing can be removed
+	// Asked counts the calls of Probe, and Owner is their answer: the machine that has the address, or "".
+	Asked int
+	Owner string
+	// DeadNet makes Remove report success without removing anything.
+	DeadNet bool
 }
 
 // State implements agents.Net.
@@ -56,7 +59,7 @@ func (w *Network) Probe(context.Context, *platform.Link, netip.Addr) (string, er
 	return w.Owner, nil
 }
 
-// Claimed implements agents.Net.
+// Claimed implements agents.Net. It never finds another machine, whatever Owner is.
 func (w *Network) Claimed(context.Context, *platform.Link, netip.Addr, time.Duration) (string, error) {
 	return "", nil
 }
@@ -76,7 +79,8 @@ func (w *Network) String() string {
 	return strings.Join(out, " ")
 }
 
-// Set replaces the addresses with a list such as "e0=10.0.0.5/8 e1=10.1.2.5/24".
+// Set replaces the addresses with a list such as "e0=10.0.0.5/8 e1=10.1.2.5/24". It panics if an interface is not in
+// Current.Links, or an address is malformed.
 func (w *Network) Set(addresses string) {
 	w.Current.Addrs = nil
 	for _, word := range strings.Fields(addresses) {

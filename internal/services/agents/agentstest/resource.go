@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file has helpers for system tests, which run real resource agents and servers inside private namespaces.
+
 package agentstest
 
 import (
@@ -19,13 +21,14 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// Addresses of the service "web" inside.
+// These are the addresses of the service "web" that SetUpNode configures.
 const (
 	WebIP4 = "192.0.2.10"
 	WebIP6 = "2001:db8::10"
 )
 
-// AddUser makes a user and its group, if they are not there, for this test alone.
+// AddUser adds a user and its group, unless they exist. It mounts edited copies over the files in /etc, so only this
+// test sees them. The copies are in the private folder /tmp/room, which SetUpNode provides.
 func AddUser(t *testing.T, name string, id int) {
 	t.Helper()
 	for file, line := range map[string]string{
@@ -66,12 +69,12 @@ func SetUpNode(t *testing.T) {
 `)
 }
 
-// SetUpNFSNode has the folders of the NFS programs, and the state on a file system
-// of the service.
+// SetUpNFSNode is SetUpNode with the folders and users of the NFS programs. /srv/state stands for a file system of the
+// service.
 func SetUpNFSNode(t *testing.T) {
 	t.Helper()
 	SetUpNode(t)
-	// All of /run: the lock of a machine's own rpcbind is beside its folder.
+	// All of /run is made private, because an rpcbind of the machine itself keeps its lock file outside /run/rpcbind.
 	Private(t, "/var/lib/nfs", "/run", "/srv/state")
 	Private(t, "/run/rpcbind")
 	for _, d := range []string{"sm", "sm.bak", "v4recovery"} {
@@ -79,7 +82,7 @@ func SetUpNFSNode(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	// Their packages make them; in the guest they are only unpacked.
+	// The packages create these users when they are installed, but the test machine only has them unpacked.
 	AddUser(t, "statd", 106)
 	AddUser(t, "_rpc", 107)
 	Run(t, "chown", "statd", "/var/lib/nfs/sm", "/var/lib/nfs/sm.bak")
@@ -94,7 +97,8 @@ type Resource struct {
 	Out string
 }
 
-// Run runs an action in a dialect and returns its status.
+// Run runs an action and returns its exit status. words are the arguments of the agent, and depth is the check level.
+// With ocf the agent gets the name and the environment that Pacemaker would give it, and otherwise those of rgmanager.
 func (r *Resource) Run(ocf bool, depth int, words ...string) int {
 	r.T.Helper()
 	vars := map[string]string{
@@ -113,9 +117,6 @@ func (r *Resource) Run(ocf bool, depth int, words ...string) int {
 	for _, p := range r.Params {
 		k, v, _ := strings.Cut(p, "=")
 		vars["OCF_RESKEY_"+k] = v
-		if ocf && k == "RGMANAGER_meta_timeout" {
-			continue
-		}
 		if k == "name" && !ocf {
 			vars["OCF_RESOURCE_INSTANCE"] = r.Agent.Type + ":" + v
 		}
@@ -131,11 +132,10 @@ func (r *Resource) Run(ocf bool, depth int, words ...string) int {
 			r.T.Logf("%s %v %q took %v\n%s", name, words, r.Params, d.Round(time.Second), r.Out)
 		}
 	}()
-	code := r.Agent.Main(r.T.Context(), env, append([]string{name}, words...))
-	return code
+	return r.Agent.Main(r.T.Context(), env, append([]string{name}, words...))
 }
 
-// Want runs rgmanager's action and demands its status.
+// Want runs an action as rgmanager would, and ends the test unless it exits with code.
 func (r *Resource) Want(code int, words ...string) {
 	r.T.Helper()
 	if got := r.Run(false, 0, words...); got != code {
@@ -143,7 +143,7 @@ func (r *Resource) Want(code int, words ...string) {
 	}
 }
 
-// WantOCF runs Pacemaker's action.
+// WantOCF is like Want, but runs the action as Pacemaker would.
 func (r *Resource) WantOCF(code int, words ...string) {
 	r.T.Helper()
 	if got := r.Run(true, 0, words...); got != code {
@@ -151,7 +151,7 @@ func (r *Resource) WantOCF(code int, words ...string) {
 	}
 }
 
-// Says demands a text in what the last action printed.
+// Says fails the test unless the last action has printed text.
 func (r *Resource) Says(text string) {
 	r.T.Helper()
 	if !strings.Contains(r.Out, text) {
@@ -162,11 +162,11 @@ func (r *Resource) Says(text string) {
 // RealCall is a Call for looking at /proc.
 func RealCall() *agents.Call { return &agents.Call{Env: host.Env()} }
 
-// Running lists processes of a name.
+// Running returns the IDs of the live processes whose executable has one of the names.
 func Running(names ...string) []int {
 	var out []int
 	for _, p := range agents.Processes(RealCall()) {
-		exe, _ := os.Readlink(agents.ProcFile(p.PID, "exe"))
+		exe, _ := os.Readlink(agents.ProcFile(p.PID, "exe")) // A process that has ended matches no name.
 		for _, n := range names {
 			if filepath.Base(exe) == n && agents.Alive(RealCall(), p.PID) {
 				out = append(out, p.PID)
@@ -202,7 +202,8 @@ func RealMachine() agents.Machine {
 	}
 }
 
-// Eventually polls, because frames pass through the kernel on their own time.
+// Eventually polls until get returns want, and fails the test if it never does. It is for effects that the kernel
+// delivers later, such as those of network packets.
 func Eventually(t *testing.T, what string, get func() string, want string) {
 	t.Helper()
 	platformtest.Eventually(t, what, func() error {

@@ -11,17 +11,29 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Systemd is a fake agents.Units whose jobs affect only their own unit. The name of a unit and the number of a process
-// choose how they misbehave.
+// slowStart is how long the start of slow.service takes. It is far beyond systemd's default timeout of 90 s.
+const slowStart = 15 * time.Minute
+
+// Systemd is a fake agents.Units whose jobs affect only their own unit. Units with these names misbehave:
+//
+//   - refuses.service fails to start.
+//   - dies.service reports a successful start, but does not become active.
+//   - slow.service takes slowStart to start. If it has processes, its stop hangs until the context ends.
+//
+// The id of a process says which signal ends it; see EndsByTerm.
 type Systemd struct {
+	// Absent says that the machine runs no systemd, and Stopping that the machine is shutting down.
 	Absent, Stopping bool
-	Units            []platform.Unit
-	Calls            []string
+	// Units are the units that exist. Jobs change their state in place.
+	Units []platform.Unit
+	// Calls records the jobs, holds, releases and signals in their order, for the test to compare.
+	Calls []string
 }
 
 // Running implements agents.Units.
 func (u *Systemd) Running() bool { return !u.Absent }
 
+// find returns a unit. For an unknown name it returns a new one that is "not-found", so changes to that are lost.
 func (u *Systemd) find(name string) *platform.Unit {
 	if i := slices.IndexFunc(u.Units, func(x platform.Unit) bool { return x.Name == name }); i >= 0 {
 		return &u.Units[i]
@@ -51,7 +63,7 @@ func (u *Systemd) Start(ctx context.Context, name string) error {
 	case "dies.service":
 		return nil
 	case "slow.service":
-		if err := (platform.SystemClock{}).Sleep(ctx, 10*90*time.Second); err != nil {
+		if err := (platform.SystemClock{}).Sleep(ctx, slowStart); err != nil {
 			return err
 		}
 	}
@@ -97,7 +109,8 @@ func (u *Systemd) Mark(_ context.Context, name string) error {
 // ShuttingDown implements agents.Units.
 func (u *Systemd) ShuttingDown(context.Context) (bool, error) { return u.Stopping, nil }
 
-// Kill is an agents.Kill for the processes of the units.
+// Kill is an agents.Kill. If the signal is the one that ends pid, the processes of all units end. Calls gets one entry
+// for a run of equal signals.
 func (u *Systemd) Kill(pid, signal int) error {
 	u.Calls = slices.Compact(append(u.Calls, fmt.Sprint("signal ", signal)))
 	for i := range u.Units {
@@ -108,9 +121,9 @@ func (u *Systemd) Kill(pid, signal int) error {
 	return nil
 }
 
-// Processes that survive the stop of their unit, and the signal that ends each.
+// These are the ids of processes that survive the stop of their unit. Each is EndsNever plus the signal that ends it.
 const (
-	EndsByTerm = 100 + agents.SIGTERM
-	EndsByKill = 100 + agents.SIGKILL
+	EndsByTerm = EndsNever + agents.SIGTERM
+	EndsByKill = EndsNever + agents.SIGKILL
 	EndsNever  = 100
 )

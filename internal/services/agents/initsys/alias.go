@@ -22,7 +22,9 @@ func ResolveAlias(files platform.FS, name string) string {
 		if _, err := files.Lstat(path.Join(dir, unit)); err != nil {
 			continue
 		}
-		target, _ := files.Readlink(path.Join(dir, unit)) // A regular file has none.
+		// The first file with the name decides. It is an alias if it is a link to another unit in one of unitDirs. For
+		// a regular file, target becomes dir itself, which is no unit.
+		target, _ := files.Readlink(path.Join(dir, unit))
 		if !path.IsAbs(target) {
 			target = path.Join(dir, target)
 		}
@@ -31,7 +33,9 @@ func ResolveAlias(files platform.FS, name string) string {
 		}
 		return name
 	}
-	if owners := unitsWithAlias(files, unit); len(owners) == 1 {
+	// No file has the name, so it may be the alias of a disabled unit. It is ambiguous if several declare it.
+	owners := unitsWithAlias(files, unit)
+	if len(owners) == 1 {
 		return owners[0]
 	}
 	return name

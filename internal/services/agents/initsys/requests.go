@@ -6,6 +6,12 @@
 // value after a restart job, and stays the same if the server just dies. Each check compares it with a unitRecord.
 //
 // A transaction is one run of the package manager. An umbrella is a unit that only starts others, called its parts.
+// A job is a start, stop or reload that systemd has queued or is running. An invocation is one run of a unit, and
+// Restarts counts the runs that Restart= has begun after a crash.
+//
+// A check tells rgmanager why a unit is down by a resource.FaultClass. Lasting is a real failure. Requested and
+// Updating mean that somebody or a package manager has stopped the unit. Resumable means that it is time to start it
+// again. Only an agent that runs inside our rgmanager (agents.InProcess) keeps records.
 
 package initsys
 
@@ -66,12 +72,12 @@ type circumstances struct {
 	transaction string
 }
 
-// explainStop says why a unit is not working. The text is "" for a failure. Otherwise it may update StartAt and
-// Transaction, and the caller must save the record.
+// explainStop says why a unit is not working. For a failure it returns resource.Lasting and no text. Otherwise it may
+// update StartAt and Transaction, and the caller must save the record.
 func (r *unitRecord) explainStop(u *platform.Unit, x circumstances) (resource.FaultClass, string) {
 	stopping := u.Marker == "" && u.Active == "deactivating"
 	switch {
-	case r.Marker == "":
+	case r.Marker == "": // Without a marker, a request cannot be told from a crash.
 		return resource.Lasting, ""
 	case r.affectedBy(x.transaction, u):
 		r.awaitTransaction(u, x)
@@ -84,11 +90,12 @@ func (r *unitRecord) explainStop(u *platform.Unit, x circumstances) (resource.Fa
 	case u.Job:
 		return resource.Requested, "is being restarted on request"
 	}
+	// The unit is down on request, and systemd has nothing left to do. The first check that sees this plans the start.
 	if r.StartAt.IsZero() {
 		r.StartAt, r.Transaction = x.now.Add(x.delay), ""
 	}
 	left := r.StartAt.Sub(x.now)
-	clockWentBack := left > max(x.delay, startLimitInterval)
+	clockWentBack := left > max(x.delay, startLimitInterval) // No start is ever planned further ahead.
 	switch {
 	case left <= 0 || clockWentBack:
 		return resource.Resumable, "was stopped on request, and is being started again"
@@ -113,7 +120,7 @@ func (r *unitRecord) affectedBy(transaction string, u *platform.Unit) bool {
 func (r *unitRecord) awaitTransaction(u *platform.Unit, x circumstances) {
 	r.Transaction = x.transaction
 	earliest := x.now.Add(transactionGap)
-	if u.Restarts > 0 {
+	if u.Restarts > 0 { // It has crashed meanwhile, so systemd may have given up on it.
 		earliest = x.now.Add(startLimitInterval)
 	}
 	if earliest.After(r.StartAt) {
@@ -138,7 +145,8 @@ func (r *unitRecord) hasFailed(u *platform.Unit) bool {
 	return u.Invocation != r.Invocation && u.Failure != ""
 }
 
-// crashed reports whether a run has ended without a request. Restart= uses a job too, which systemd counts.
+// crashed reports whether a run has ended without a request. An automatic restart by Restart= is a job too, and so
+// changes the marker. Only the state "auto-restart" and the count in Restarts tell it from a requested one.
 func (r *unitRecord) crashed(u *platform.Unit) bool {
 	if !r.hadJob(u) || strings.HasPrefix(u.Sub, "auto-restart") {
 		return true
@@ -187,11 +195,11 @@ func isSteady(u *platform.Unit) bool { return u.Up() && !u.Job }
 
 // noteWorking updates the records of the units that work, and reports a new run to rgmanager. It returns
 // whether a unit has been restarted on request since its last record.
-func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, f *UnitGroup) (restarted bool) {
+func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, group *UnitGroup) (restarted bool) {
 	if c.Dialect != agents.InProcess {
 		return false
 	}
-	for _, u := range f.needed() {
+	for _, u := range group.needed() {
 		if !isSteady(u) {
 			continue
 		}
@@ -235,9 +243,10 @@ const missedMarker = "missed"
 func (s systemdAgent) confirm(ctx context.Context, c *agents.Call, unit string, r *unitRecord) error {
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
-	var unmarked error // A stop of the unit cancels the start of its marker.
+	// A stop of the unit cancels the start of its marker, so markErr is returned only if no job explains it.
+	var markErr error
 	if r.Marker == "" {
-		unmarked = s.units.Mark(ctx, unit)
+		markErr = s.units.Mark(ctx, unit)
 	}
 	// The first answer gives the marker. The second one shows whether the unit was stopped or restarted meanwhile, in
 	// which case that marker may already be from after the job.
@@ -248,7 +257,7 @@ func (s systemdAgent) confirm(ctx context.Context, c *agents.Call, unit string, 
 	r.Marker = looks[0].Marker
 	last := &looks[1]
 	if c.Action == "start" && !last.Job { // A server that exits right after each of our starts must count as failed.
-		return unmarked
+		return markErr
 	}
 	restarted := last.Job || last.Invocation != r.Invocation
 	stopped := last.Down() && last.Failure == ""
@@ -256,7 +265,7 @@ func (s systemdAgent) confirm(ctx context.Context, c *agents.Call, unit string, 
 		r.Marker = missedMarker
 		return nil
 	}
-	return unmarked
+	return markErr
 }
 
 func restartDelay(c *agents.Call) time.Duration {
@@ -266,20 +275,20 @@ func restartDelay(c *agents.Call) time.Duration {
 
 // requestedStop returns the result of a check if requests explain all units that do not work, and otherwise nil. It
 // saves in their records when they are due to be started again.
-func requestedStop(c *agents.Call, f *UnitGroup) error {
-	if c.OnlyLooks() {
+func requestedStop(c *agents.Call, group *UnitGroup) error {
+	if c.OnlyLooks() { // A probe, or a check of a frozen service, must not plan a start.
 		return nil
 	}
 	if c.Dialect != agents.InProcess {
-		return jobUnderWay(f)
+		return jobUnderWay(group)
 	}
 	x := circumstances{c.Env.Clock.Now(), restartDelay(c), pkglock.Transaction(c.Env.FS)}
 	var result error
-	for _, u := range f.faulty() {
+	for _, u := range group.faulty() {
 		old := readRecord(c, u.Name)
 		r := old
 		fault, text := r.explainStop(u, x)
-		newPart := old.Marker == "" && u != &f.Unit
+		newPart := old.Marker == "" && u != &group.Unit
 		if newPart && u.Job { // The restart of an umbrella has brought a new part.
 			fault, text = resource.Requested, "is being started on request"
 		}
@@ -296,9 +305,11 @@ func requestedStop(c *agents.Call, f *UnitGroup) error {
 	return result
 }
 
-// jobUnderWay is requestedStop for other managers. They can only be kept waiting for a job.
-func jobUnderWay(f *UnitGroup) error {
-	u := f.firstFaulty()
+// jobUnderWay is requestedStop for Pacemaker and the original rgmanager, which know no fault classes. It returns a
+// transient error while systemd has a job for the unit, unless that follows a crash. The group must have a faulty
+// unit.
+func jobUnderWay(group *UnitGroup) error {
+	u := group.firstFaulty()
 	if !u.Job || u.Restarts > 0 {
 		return nil
 	}

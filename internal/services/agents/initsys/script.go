@@ -14,24 +14,27 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 )
 
-// Script runs an init script for start, stop and status. Any nonzero status is a
-// failure, even for stop. Under Pacemaker only, status 3 means cleanly stopped
-// (Linux Standard Base, section 22.2).
+// Script returns the agent that runs an init script for start, stop and status. Any nonzero exit status is a failure,
+// even for stop. The exception is 3 from "status", which means cleanly stopped (Linux Standard Base, section 22.2). It
+// is accepted under Pacemaker, and in a probe, which only asks whether the resource is running.
 func Script(kill agents.Kill) *agents.Agent {
 	return &agents.Agent{
 		Type:  "script",
 		Start: func(ctx context.Context, c *agents.Call) error { return runScript(ctx, c, "start") },
 		Stop: func(ctx context.Context, c *agents.Call) error {
-			return c.StopProgram(ctx, kill, checkScript(c, c.Param("file")), runScript)
+			// If the script cannot be run, StopProgram kills the processes that it has started instead.
+			cannotRun := checkScript(c, c.Param("file"))
+			return c.StopProgram(ctx, kill, cannotRun, runScript)
 		},
 		Status: func(ctx context.Context, c *agents.Call) error {
 			if err := runScript(ctx, c, "status"); err != nil {
 				return err
 			}
-			return c.CheckNotSuspended(ctx, c.CgroupMembers()...) // most scripts only ask whether they exist
+			// Most scripts only look whether their processes exist, and would miss that those are suspended.
+			return c.CheckNotSuspended(ctx, c.CgroupMembers()...)
 		},
 		Validate: validateScript,
-		// It only waits for a program, which can be killed.
+		// The agent may run inside rgmanager, because it only waits for a program, which can be killed.
 		InProcess: agents.Always,
 	}
 }
@@ -39,14 +42,14 @@ func Script(kill agents.Kill) *agents.Agent {
 // lsbStopped is "program is not running" of an init script's status.
 const lsbStopped = 3
 
-func runScript(ctx context.Context, c *agents.Call, word string) error {
+func runScript(ctx context.Context, c *agents.Call, action string) error {
 	file := c.Param("file")
 	if err := checkScript(c, file); err != nil {
 		return err
 	}
-	c.Infof("Executing %s %s", file, word)
-	o, err := c.Stream(ctx, file, word, c.Environ(), func(line string) {
-		if word == "status" {
+	c.Infof("Executing %s %s", file, action)
+	o, err := c.Stream(ctx, file, action, c.Environ(), func(line string) {
+		if action == "status" {
 			c.Debugf("%s", line)
 			return
 		}
@@ -55,8 +58,8 @@ func runScript(ctx context.Context, c *agents.Call, word string) error {
 	if err != nil {
 		return err
 	}
-	reportsStopped := word == "status" && o.ExitCode == lsbStopped && !o.TimedOut
-	// For rgmanager's own checks, every status but 0 is a failure.
+	reportsStopped := action == "status" && o.ExitCode == lsbStopped && !o.TimedOut
+	// In rgmanager's regular checks, every status but 0 is a failure.
 	acceptsStopped := c.Dialect == agents.OCF || c.Bool(resource.MetaPrefix+"probe")
 	switch {
 	case o.OK():
@@ -64,10 +67,10 @@ func runScript(ctx context.Context, c *agents.Call, word string) error {
 	case reportsStopped && acceptsStopped:
 		return agents.Fail(agents.NotRunning, "%s: %s is not running", c.Instance(), file)
 	case o.Signal != 0 || o.TimedOut:
-		return agents.Fail(agents.Generic, "%s: %s of %s failed (%s)%s", c.Instance(), word, file, o.ExitText(),
+		return agents.Fail(agents.Generic, "%s: %s of %s failed (%s)%s", c.Instance(), action, file, o.ExitText(),
 			o.ReasonSuffix())
 	}
-	return agents.Fail(agents.Generic, "%s: %s of %s failed (returned %d)%s", c.Instance(), word, file, o.ExitCode,
+	return agents.Fail(agents.Generic, "%s: %s of %s failed (returned %d)%s", c.Instance(), action, file, o.ExitCode,
 		o.ReasonSuffix())
 }
 
@@ -121,23 +124,29 @@ func missingInterpreter(c *agents.Call, file string) string {
 	line, _, _ := strings.Cut(string(head), "\n")
 	line, isScript := strings.CutPrefix(line, "#!")
 	words := strings.FieldsFunc(line, func(r rune) bool { return r == ' ' || r == '\t' })
-	// The kernel knows nothing of HAOBOX_ROOT.
+	// This bypasses c.Env.FS, which may be rooted in another folder, because the kernel looks in the real root.
 	exists := func(name string) bool { _, err := os.Stat(name); return !errors.Is(err, fs.ErrNotExist) }
-	switch {
-	case !isScript || len(words) == 0:
+	if !isScript || len(words) == 0 {
 		return ""
-	case !exists(words[0]):
-		return words[0]
-	case path.Base(words[0]) != "env", len(words) != 2:
-		return ""
-	case strings.ContainsAny(words[1], "/="), words[1][0] == '-': // env does not look that word up in PATH.
-		return ""
-	case !slices.ContainsFunc(strings.Split(agents.Path, ":"), func(dir string) bool {
-		return exists(dir + "/" + words[1])
-	}):
-		return words[1]
 	}
-	return ""
+	interpreter := words[0]
+	if !exists(interpreter) {
+		return interpreter
+	}
+	// With "#!/usr/bin/env PROGRAM", that program must exist too.
+	if path.Base(interpreter) != "env" || len(words) != 2 {
+		return ""
+	}
+	program := words[1]
+	if strings.ContainsAny(program, "/=") || strings.HasPrefix(program, "-") {
+		return "" // It is a path, a variable or an option, so env does not look it up in PATH.
+	}
+	for dir := range strings.SplitSeq(agents.Path, ":") {
+		if exists(dir + "/" + program) {
+			return ""
+		}
+	}
+	return program
 }
 
 // ExamineScript is the preflight check of a script. It checks only those in the folders of programs, because any other

@@ -1,5 +1,6 @@
-// This file extends the agent script for init scripts that pass their work on to systemd. As for the agent systemd, a
-// stop or restart that somebody requests from systemd is not a failure; requests.go tells the two apart.
+// This file extends the resource agent "script" for init scripts that pass their work on to systemd. As in the agent
+// "systemd", a stop or restart that somebody requests from systemd is not a failure. To tell a request from a crash,
+// the agent keeps a record of each unit that it has seen working (see requests.go).
 
 package initsys
 
@@ -25,17 +26,21 @@ func ScriptUnit(file string) string {
 // ScriptWithUnit is Script for a machine that may run systemd. If an init script hands its work to its unit, as most
 // do, a requested stop of that unit is no failure.
 func ScriptWithUnit(units agents.Units, kill agents.Kill) *agents.Agent {
-	s, a := scriptAgent{Script(kill), systemdAgent{units, kill}}, Script(kill)
-	a.Start, a.Stop, a.Status = s.start, s.stop, s.status
-	return a
+	// s keeps an unchanged agent, whose actions it calls. A second one is returned, with three actions replaced.
+	s := scriptAgent{script: Script(kill), systemd: systemdAgent{units, kill}}
+	agent := Script(kill)
+	agent.Start, agent.Stop, agent.Status = s.start, s.stop, s.status
+	return agent
 }
 
+// scriptAgent wraps the actions of the agent "script", and uses the agent "systemd" to observe the unit.
 type scriptAgent struct {
 	script  *agents.Agent
 	systemd systemdAgent
 }
 
-// group describes the script's unit. It returns nil if there is none, or no answer: the script alone decides then.
+// group asks systemd about the script's unit and the units that belong to it. It returns nil if there is no such unit,
+// or if systemd fails to answer. The script alone decides then, so the error is dropped.
 func (s scriptAgent) group(ctx context.Context, c *agents.Call) *UnitGroup {
 	unit := ScriptUnit(c.Param("file"))
 	if unit == "" || !c.Exists("/run/systemd/system") {
@@ -43,8 +48,8 @@ func (s scriptAgent) group(ctx context.Context, c *agents.Call) *UnitGroup {
 	}
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
-	f, _ := UnitGroupOf(ctx, s.systemd.describeFor(c), unit)
-	return f
+	units, _ := UnitGroupOf(ctx, s.systemd.describeFor(c), unit)
+	return units
 }
 
 // recordedUnit returns the unit that the script has started, or "". Only such a unit has a record with a marker:
@@ -63,8 +68,8 @@ func (s scriptAgent) start(ctx context.Context, c *agents.Call) error {
 	}
 	// The record of an earlier start is out of date, and this time the script may not have used its unit.
 	forgetScriptUnit(c)
-	if f := s.group(ctx, c); f != nil {
-		s.systemd.noteWorking(ctx, c, f)
+	if units := s.group(ctx, c); units != nil {
+		s.systemd.noteWorking(ctx, c, units)
 	}
 	return nil
 }
@@ -112,12 +117,12 @@ func (s scriptAgent) checkRequests(ctx context.Context, c *agents.Call) (restart
 	if recordedUnit(c) == "" {
 		return false, nil
 	}
-	f := s.group(ctx, c)
-	if f == nil {
+	units := s.group(ctx, c)
+	if units == nil {
 		return false, nil
 	}
-	if f.firstFaulty() != nil {
-		return false, requestedStop(c, f)
+	if units.firstFaulty() != nil {
+		return false, requestedStop(c, units)
 	}
-	return s.systemd.noteWorking(ctx, c, f), nil
+	return s.systemd.noteWorking(ctx, c, units), nil
 }

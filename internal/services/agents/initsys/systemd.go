@@ -3,6 +3,11 @@
 //
 // A start holds the unit, which means that a shutdown of the node leaves it running until the cluster stops it in the
 // order of the service. A stop releases the hold, and succeeds only when no process and no job of these units is left.
+//
+// A UnitGroup lists its units in three ways. Members are the unit and its parts, and All adds the triggers. needed are
+// those that must work: the unit, and the parts that an umbrella starts. A job is a start or stop that systemd has
+// queued. noteWorking keeps a record of each working unit, by which a later check tells a restart that somebody has
+// requested from a crash.
 
 package initsys
 
@@ -66,7 +71,7 @@ func UnitName(name string) string {
 
 // isUnitName follows systemd.unit(5): letters, digits and ":-_.\@", and at most 255 characters with the suffix.
 func isUnitName(name string) bool {
-	if name == "" || len(name) > 240 {
+	if name == "" || len(name) > 240 { // This leaves room for a suffix.
 		return false
 	}
 	return !strings.HasPrefix(name, "-") && agents.Alphanumeric(name, `:-_.\@`)
@@ -123,7 +128,8 @@ func (s systemdAgent) group(ctx context.Context, c *agents.Call) (*UnitGroup, er
 }
 
 // describeFor returns how an action asks about units. All but a routine check need their present dependencies: a stop
-// must not overlook a part, and a probe holds the parts.
+// must not overlook a part, and a probe holds the parts. A probe asks whether the unit runs here without a
+// start by the cluster.
 func (s systemdAgent) describeFor(c *agents.Call) Describe {
 	if c.Action == "status" && !c.Bool(resource.MetaPrefix+"probe") {
 		return s.units.Check
@@ -133,23 +139,23 @@ func (s systemdAgent) describeFor(c *agents.Call) Describe {
 
 // existingGroup is like group, but fails if the unit does not exist.
 func (s systemdAgent) existingGroup(ctx context.Context, c *agents.Call) (*UnitGroup, error) {
-	f, err := s.group(ctx, c)
+	g, err := s.group(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	return f, checkExists(c, f)
+	return g, checkExists(c, g)
 }
 
-func checkExists(c *agents.Call, f *UnitGroup) error {
+func checkExists(c *agents.Call, g *UnitGroup) error {
 	switch {
-	case f.Unit.Up():
+	case g.Unit.Up():
 		return nil
-	case f.Unit.Load == "not-found":
+	case g.Unit.Load == "not-found":
 		return agents.Fail(agents.NotInstalled, "%s: systemd unit %s not found; install it, "+
-			"or use the unit's own name if this is an alias", c.Instance(), f.Unit.Name)
-	case f.Unit.Load != "loaded" && c.Action == "start":
+			"or use the unit's own name if this is an alias", c.Instance(), g.Unit.Name)
+	case g.Unit.Load != "loaded" && c.Action == "start":
 		return agents.Fail(agents.NotConfigured, "%s: unit %s is %s; see systemctl status %[2]s",
-			c.Instance(), f.Unit.Name, f.Unit.Load)
+			c.Instance(), g.Unit.Name, g.Unit.Load)
 	}
 	return nil
 }
@@ -157,27 +163,27 @@ func checkExists(c *agents.Call, f *UnitGroup) error {
 // await polls the units until done returns true or the limit expires. It returns their last state.
 func (s systemdAgent) await(
 	ctx context.Context, c *agents.Call, limit time.Duration, done func(*UnitGroup) bool,
-) (f *UnitGroup, err error) {
+) (g *UnitGroup, err error) {
 	c.Poll(ctx, unitInterval, limit, func() bool {
-		f, err = s.group(ctx, c)
-		return err != nil || done(f)
+		g, err = s.group(ctx, c)
+		return err != nil || done(g)
 	})
-	return f, err
+	return g, err
 }
 
 func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
-	f, err := s.existingGroup(ctx, c)
+	g, err := s.existingGroup(ctx, c)
 	if err != nil {
 		return err
 	}
-	agents.HoldUnit(ctx, c, s.units, f.Unit.Name, unitNames(f.Parts))
-	unit := f.Unit.Name
-	if f.firstFaulty() == nil {
+	agents.HoldUnit(ctx, c, s.units, g.Unit.Name, unitNames(g.Parts))
+	unit := g.Unit.Name
+	if g.firstFaulty() == nil {
 		c.Debugf("%s is already active", unit)
-		s.noteWorking(ctx, c, f)
+		s.noteWorking(ctx, c, g)
 		return nil
 	}
-	triggers, err := s.triggersToStart(ctx, c, f)
+	triggers, err := s.triggersToStart(ctx, c, g)
 	if err != nil {
 		return err
 	}
@@ -194,27 +200,27 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 		return s.withFailure(ctx, c, err)
 	}
 	// The job of an umbrella does not always wait for its parts.
-	f, err = s.await(ctx, c, limit-watch.Elapsed(), func(f *UnitGroup) bool {
-		return !slices.ContainsFunc(f.needed(), func(u *platform.Unit) bool { return u.Job })
+	g, err = s.await(ctx, c, limit-watch.Elapsed(), func(g *UnitGroup) bool {
+		return !slices.ContainsFunc(g.needed(), func(u *platform.Unit) bool { return u.Job })
 	})
 	if err != nil {
 		return err
 	}
-	if u := f.firstFaulty(); u != nil {
+	if u := g.firstFaulty(); u != nil {
 		return agents.Fail(agents.Generic, "%s: %s was started, but %s; see systemctl status %s",
 			c.Instance(), unit, unitState(u), u.Name)
 	}
-	s.noteWorking(ctx, c, f)
+	s.noteWorking(ctx, c, g)
 	return nil
 }
 
 // withFailure replaces the error of a start by how a unit has failed, if systemd says so.
 func (s systemdAgent) withFailure(ctx context.Context, c *agents.Call, cause error) error {
-	if platform.Unknown(cause) {
+	if platform.Unknown(cause) { // systemd has not answered, so nothing is known about the unit.
 		return cause
 	}
-	if f, err := s.group(ctx, c); err == nil {
-		for _, u := range f.needed() {
+	if g, err := s.group(ctx, c); err == nil {
+		for _, u := range g.needed() {
 			if u.Failure != "" {
 				return fmt.Errorf("%s failed to start: %s", u.Name, u.Failure)
 			}
@@ -249,7 +255,7 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 	if _, err := s.unit(c); err != nil {
 		return agents.NeverStarted(c, err)
 	}
-	f, err := s.group(ctx, c)
+	g, err := s.group(ctx, c)
 	if agents.Code(err) == agents.NotInstalled {
 		c.Infof("%v", err)
 		return nil // what is not there does not run
@@ -257,104 +263,110 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	unit := f.Unit.Name
-	for _, u := range f.Members() {
+	unit := g.Unit.Name
+	for _, u := range g.Members() {
 		removeRecord(c, u.Name)
 	}
 	// The triggers were not recorded on a node that joined after the cluster took the unit over.
-	c.Warn(f.RememberTriggers(c.Env.FS))
+	c.Warn(g.RememberTriggers(c.Env.FS))
 	if err := s.runJobs(ctx, agents.UnitQueryLimit, s.units.Release, []string{unit}); err != nil {
-		c.Warnf("%v", err) // the stop gets past a hold too, only later
+		c.Warnf("%v", err) // A hold that remains only delays the stop.
 	}
-	if f.stopped() {
-		c.Debugf("%s is already %s", unit, f.Unit.Active)
+	if g.stopped() {
+		c.Debugf("%s is already %s", unit, g.Unit.Active)
 		return nil
 	}
 	c.Infof("Stopping %s", unit)
-	s.resume(ctx, c, f)
+	s.resume(ctx, c, g)
 	limit, set := unitLimit(c, "stop_timeout")
 	watch := platform.StartStopwatch(c.Env.Clock, limit)
 	defer watch.Stop()
-	if err := s.stopJobs(ctx, c, f, limit); err != nil && !errors.Is(err, errUnitLate) {
+	if err := s.stopJobs(ctx, c, g, limit); err != nil && !errors.Is(err, errUnitLate) {
 		return err
 	}
-	f, err = s.group(ctx, c)
-	if err != nil || f.stopped() {
+	g, err = s.group(ctx, c)
+	if err != nil || g.stopped() {
 		return err
 	}
+	// Something is left. It gets the rest of stop_timeout to end after SIGTERM, or a default time without one.
 	wait := limit - watch.Elapsed()
 	if !set {
 		wait = agents.ExitWait
-		if slices.ContainsFunc(f.All(), func(u *platform.Unit) bool { return u.NoKill && len(u.Processes) > 0 }) {
+		if slices.ContainsFunc(g.All(), func(u *platform.Unit) bool { return u.NoKill && len(u.Processes) > 0 }) {
 			wait = unitNoKillWait
 		}
 	}
-	return s.endLeftovers(ctx, c, f, wait)
+	return s.endLeftovers(ctx, c, g, wait)
 }
 
 // stopJobs has systemd stop what runs. The triggers come first, because they would start the unit again.
-func (s systemdAgent) stopJobs(ctx context.Context, c *agents.Call, f *UnitGroup, limit time.Duration) error {
-	return s.runJobs(ctx, limit, func(ctx context.Context, name string) error {
-		// Most parts have stopped with their unit by now, and some refuse a stop of their own.
-		question, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
-		defer cancel()
-		u, err := s.units.Describe(question, name)
-		if err != nil {
-			return err
-		}
-		if u[0].Down() && !u[0].Job {
-			return nil
-		}
-		if name != f.Unit.Name {
-			c.Infof("Waiting for %s, which belongs to %s, to stop", name, f.Unit.Name)
-		}
-		err = s.units.Stop(ctx, name)
-		refused := err != nil && !platform.Unknown(err) && ctx.Err() == nil
-		if !refused || name == f.Unit.Name {
-			return err
-		}
-		c.Warnf("%v", err)
-		_, err = s.await(ctx, c, limit, func(f *UnitGroup) bool {
-			return !slices.ContainsFunc(f.All(), func(u *platform.Unit) bool { return u.Name == name && u.Job })
-		})
+func (s systemdAgent) stopJobs(ctx context.Context, c *agents.Call, g *UnitGroup, limit time.Duration) error {
+	stopOne := func(ctx context.Context, name string) error { return s.stopUnit(ctx, c, g, name, limit) }
+	return s.runJobs(ctx, limit, stopOne, unitNames(g.All()))
+}
+
+// stopUnit stops one unit of a group, unless it is down. Most parts have stopped with their unit by now, and some
+// refuse a stop of their own. So only the main unit's refusal is an error; for another, it waits for a pending job.
+func (s systemdAgent) stopUnit(
+	ctx context.Context, c *agents.Call, g *UnitGroup, name string, limit time.Duration,
+) error {
+	question, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
+	defer cancel()
+	described, err := s.units.Describe(question, name) // It returns one unit for each name.
+	if err != nil {
 		return err
-	}, unitNames(f.All()))
+	}
+	if described[0].Down() && !described[0].Job {
+		return nil
+	}
+	if name != g.Unit.Name {
+		c.Infof("Waiting for %s, which belongs to %s, to stop", name, g.Unit.Name)
+	}
+	err = s.units.Stop(ctx, name)
+	refused := err != nil && !platform.Unknown(err) && ctx.Err() == nil
+	if !refused || name == g.Unit.Name {
+		return err
+	}
+	c.Warnf("%v", err)
+	hasJob := func(u *platform.Unit) bool { return u.Name == name && u.Job }
+	_, err = s.await(ctx, c, limit, func(now *UnitGroup) bool { return !slices.ContainsFunc(now.All(), hasJob) })
+	return err
 }
 
 // endLeftovers ends the processes that systemd has left, and proves the stop.
-func (s systemdAgent) endLeftovers(ctx context.Context, c *agents.Call, f *UnitGroup, wait time.Duration) (err error) {
+func (s systemdAgent) endLeftovers(ctx context.Context, c *agents.Call, g *UnitGroup, wait time.Duration) (err error) {
 	if wait > 0 {
-		c.Warnf("%s; sending SIGTERM and waiting up to %v", f.stillRunning(), phrase.Duration(wait.Round(time.Second)))
-		s.signal(f, agents.SIGTERM)
-		f, err = s.await(ctx, c, wait, (*UnitGroup).stopped)
-		if err != nil || f.stopped() {
+		c.Warnf("%s; sending SIGTERM and waiting up to %v", g.stillRunning(), phrase.Duration(wait.Round(time.Second)))
+		s.signal(g, agents.SIGTERM)
+		g, err = s.await(ctx, c, wait, (*UnitGroup).stopped)
+		if err != nil || g.stopped() {
 			return err
 		}
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	c.Warnf("%s; sending SIGKILL", f.stillRunning())
-	s.signal(f, agents.SIGKILL)
+	c.Warnf("%s; sending SIGKILL", g.stillRunning())
+	s.signal(g, agents.SIGKILL)
 	// stop_timeout may have ended before each unit had its job, and systemd may restart those.
-	if err := s.stopJobs(ctx, c, f, unitKillWait); err != nil {
+	if err := s.stopJobs(ctx, c, g, unitKillWait); err != nil {
 		c.Warnf("%v", err)
 	}
-	f, err = s.await(ctx, c, unitKillWait, func(f *UnitGroup) bool {
-		s.signal(f, agents.SIGKILL)
-		return f.stopped()
+	g, err = s.await(ctx, c, unitKillWait, func(g *UnitGroup) bool {
+		s.signal(g, agents.SIGKILL)
+		return g.stopped()
 	})
-	if err != nil || f.stopped() {
+	if err != nil || g.stopped() {
 		return err
 	}
 	return agents.Fail(agents.Generic, "%s: %s did not stop: %s; see systemctl status %[2]s",
-		c.Instance(), f.Unit.Name, f.stillRunning())
+		c.Instance(), g.Unit.Name, g.stillRunning())
 }
 
-func (s systemdAgent) signal(f *UnitGroup, signal int) {
-	for _, u := range f.All() {
+func (s systemdAgent) signal(g *UnitGroup, signal int) {
+	for _, u := range g.All() {
 		for _, pid := range u.Processes {
-			if pid > 1 {
+			if pid > 1 { // 1 is systemd itself, and kill(2) takes lower numbers for groups of processes.
 				_ = s.kill(pid, signal) // the next look shows whether it is gone
 			}
 		}
@@ -362,35 +374,36 @@ func (s systemdAgent) signal(f *UnitGroup, signal int) {
 }
 
 func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
-	f, err := s.group(ctx, c)
+	g, err := s.group(ctx, c)
 	if err != nil {
 		return err
 	}
-	u := f.firstFaulty()
+	u := g.firstFaulty()
 	if u == nil {
-		c.Debugf("%s", unitState(&f.Unit))
+		c.Debugf("%s", unitState(&g.Unit))
 		if c.Bool(resource.MetaPrefix + "probe") { // Somebody else has started it, so no start has held it.
-			agents.HoldUnit(ctx, c, s.units, f.Unit.Name, unitNames(f.Parts))
+			agents.HoldUnit(ctx, c, s.units, g.Unit.Name, unitNames(g.Parts))
 		}
-		s.noteWorking(ctx, c, f)
-		if err := checkServers(ctx, c, f); err != nil {
+		s.noteWorking(ctx, c, g)
+		if err := checkServers(ctx, c, g); err != nil {
 			return err
 		}
-		return checkUnitsNotSuspended(ctx, c, f)
+		return checkUnitsNotSuspended(ctx, c, g)
 	}
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
-	// A unit that could not be held has not failed when a shutdown stops it.
+	// A unit that could not be held has not failed when a shutdown stops it, so the check has no result. That does not
+	// apply if the caller is Pacemaker (OCF). If systemd does not answer, no shutdown is assumed.
 	if down, _ := s.units.ShuttingDown(ctx); down && c.Dialect != agents.OCF {
 		return platform.NoAnswer(fmt.Errorf("%s: %s, and this machine is shutting down", c.Instance(), unitState(u)))
 	}
-	if err := requestedStop(c, f); err != nil { // During an update, even the unit's file may be missing.
+	if err := requestedStop(c, g); err != nil { // During an update, even the unit's file may be missing.
 		return err
 	}
-	if err := checkExists(c, f); err != nil {
+	if err := checkExists(c, g); err != nil {
 		return err
 	}
-	if f.Unit.Down() && !slices.ContainsFunc(f.Members(), (*platform.Unit).Alive) {
+	if g.Unit.Down() && !slices.ContainsFunc(g.Members(), (*platform.Unit).Alive) {
 		return agents.Fail(agents.NotRunning, "%s", unitState(u))
 	}
 	// It is starting again, stopping or half stopped: it does not work now, and needs a stop.
@@ -398,8 +411,8 @@ func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
 }
 
 // checkUnitsNotSuspended fails for a needed unit whose processes cannot run. systemd calls it active.
-func checkUnitsNotSuspended(ctx context.Context, c *agents.Call, f *UnitGroup) error {
-	for _, u := range f.needed() {
+func checkUnitsNotSuspended(ctx context.Context, c *agents.Call, g *UnitGroup) error {
+	for _, u := range g.needed() {
 		if err := c.CheckNotSuspended(ctx, u.Processes...); err != nil {
 			return err
 		}
@@ -409,8 +422,9 @@ func checkUnitsNotSuspended(ctx context.Context, c *agents.Call, f *UnitGroup) e
 
 // resume lets the suspended processes of the units run again. systemd refuses to stop a unit that it has frozen. With
 // KillMode=mixed it continues only the main process, which then waits for its stopped workers.
-func (s systemdAgent) resume(ctx context.Context, c *agents.Call, f *UnitGroup) {
-	for _, u := range f.Members() {
+func (s systemdAgent) resume(ctx context.Context, c *agents.Call, g *UnitGroup) {
+	for _, u := range g.Members() {
+		// A unit without processes has no reason, so the index is safe.
 		if c.SuspensionReason(u.Processes) != "" && c.FrozenCgroup(u.Processes[0]) != "" {
 			c.Warn(c.ExecChecked(ctx, agents.UnitQueryLimit, systemd.Program, "thaw", "--", u.Name))
 		}
@@ -419,21 +433,21 @@ func (s systemdAgent) resume(ctx context.Context, c *agents.Call, f *UnitGroup) 
 }
 
 func (s systemdAgent) reload(ctx context.Context, c *agents.Call) error {
-	f, err := s.existingGroup(ctx, c)
+	g, err := s.existingGroup(ctx, c)
 	if err != nil {
 		return err
 	}
 	limit, _ := unitLimit(c, "start_timeout")
-	return s.runJobs(ctx, limit, s.units.Reload, []string{f.Unit.Name})
+	return s.runJobs(ctx, limit, s.units.Reload, []string{g.Unit.Name})
 }
 
 // UnitProcesses returns the processes of the active units of a systemd resource.
 func UnitProcesses(ctx context.Context, c *agents.Call, units agents.Units) (pids []int, err error) {
-	f, err := systemdAgent{units: units}.group(ctx, c)
+	g, err := systemdAgent{units: units}.group(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	for _, u := range f.Members() {
+	for _, u := range g.Members() {
 		if u.Up() {
 			pids = append(pids, u.Processes...)
 		}

@@ -17,17 +17,21 @@ import (
 func hasServer(u *platform.Unit) bool { return ScriptUnit(u.Source) != "" && u.Sub == "running" }
 
 // checkServers fails if the unit of an init script has lost all its processes, and the script agrees that its server
-// is gone. The server may also have left the unit, as it does through su(1).
+// is gone. The script has to be asked, because the server may only have left the unit, as it does through su(1). f is
+// the unit of the resource, with the units that are part of it.
 func checkServers(ctx context.Context, c *agents.Call, f *UnitGroup) error {
 	for _, u := range f.needed() {
-		if u.Sub != "exited" || !isSteady(u) {
+		activeWithoutProcesses := u.Sub == "exited" && isSteady(u)
+		if !activeWithoutProcesses {
 			continue
 		}
 		r := readRecord(c, u.Name)
-		if !r.HadServer {
+		if !r.HadServer { // The record says whether hasServer has been true since the cluster started the unit.
 			continue
 		}
-		if transaction := pkglock.Transaction(c.Env.FS); r.affectedBy(transaction, u) {
+		// A package update may have stopped the server. That kind of fault can end without a restart by the cluster.
+		transaction := pkglock.Transaction(c.Env.FS)
+		if r.affectedBy(transaction, u) {
 			return &agents.Error{Code: agents.Generic, Fault: resource.Updating,
 				Err: fmt.Errorf("%s has lost its server during a package transaction (%s)", u.Name, transaction)}
 		}
@@ -41,6 +45,7 @@ func checkServers(ctx context.Context, c *agents.Call, f *UnitGroup) error {
 			return agents.Fail(agents.Generic, "the server of %s has ended, although systemd calls the unit active",
 				u.Name)
 		}
+		// The server is running outside the unit, so the lack of processes means nothing from now on.
 		r.HadServer = false
 		saveRecord(c, u.Name, r)
 	}

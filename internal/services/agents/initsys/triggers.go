@@ -20,7 +20,8 @@ import (
 // trigger that is disabled and stopped.
 const triggerDir = "/var/lib/haobox/triggers"
 
-// RememberTriggers notes the enabled triggers of a group, so that they still start with it once they are disabled.
+// RememberTriggers adds the enabled triggers of the unit to its file in triggerDir, so that the agent still starts
+// them once they are disabled. It never removes a name.
 func (f *UnitGroup) RememberTriggers(files platform.FS) error {
 	known, all, err := f.wantedTriggers(files)
 	if err == nil && len(all) > len(known) {
@@ -41,7 +42,8 @@ func (f *UnitGroup) wantedTriggers(files platform.FS) (known, all []string, err 
 	known = strings.Fields(string(text))
 	all = slices.Clone(known)
 	for _, t := range f.Triggers {
-		if t.File == "enabled" && !slices.Contains(all, t.Name) {
+		enabled := t.File == "enabled" // File is the state of the unit file.
+		if enabled && !slices.Contains(all, t.Name) {
 			all = append(all, t.Name)
 		}
 	}
@@ -54,7 +56,7 @@ func (s systemdAgent) triggersToStart(ctx context.Context, c *agents.Call, f *Un
 		return nil, nil
 	}
 	_, wanted, err := f.wantedTriggers(c.Env.FS)
-	if len(wanted) == 0 {
+	if len(wanted) == 0 { // It is also empty after an error.
 		return nil, err
 	}
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)

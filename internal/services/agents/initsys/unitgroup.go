@@ -10,7 +10,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// UnitGroup is a unit of systemd with the units that belong to it. systemd.sh(8) has the rules.
+// UnitGroup is a unit of systemd with the units that belong to it, so that they can be checked and stopped together.
+// systemd.sh(8) has the rules.
 type UnitGroup struct {
 	Unit platform.Unit
 	// Parts stop with Unit.
@@ -19,7 +20,8 @@ type UnitGroup struct {
 	Triggers []*platform.Unit
 }
 
-// Describe is Units.Describe.
+// Describe asks systemd about some units. It returns one for each name, in the same order, even if no such unit
+// exists.
 type Describe func(ctx context.Context, names ...string) ([]platform.Unit, error)
 
 // UnitGroupOf finds the group of a unit.
@@ -28,43 +30,59 @@ func UnitGroupOf(ctx context.Context, describe Describe, name string) (*UnitGrou
 	if err != nil {
 		return nil, err
 	}
-	f := &UnitGroup{Unit: first[0]}
-	// add describes the units that are not in the group yet, and puts those that belong there into a list. After
-	// a failure it does nothing more, and leaves the error in err.
-	add := func(list *[]*platform.Unit, names []string, belongs func(*platform.Unit) bool) {
-		names = slices.DeleteFunc(slices.Clone(names), f.Has)
-		if err != nil || len(names) == 0 {
-			return
-		}
-		var found []platform.Unit
-		found, err = describe(ctx, names...)
-		for i := range found {
-			if u := &found[i]; !f.Has(u.Name) && belongs(u) {
-				*list = append(*list, u)
-			}
-		}
-	}
+	g := &UnitGroup{Unit: first[0]}
 	every := func(*platform.Unit) bool { return true }
 	// The loop visits the unit and then each part, including the parts that it adds.
-	for i := 0; i <= len(f.Parts); i++ {
-		u := f.Members()[i]
-		add(&f.Triggers, u.TriggeredBy, every)
-		add(&f.Parts, u.Parts, every)
-		if IsUmbrella(u) {
-			// A service that nothing else wants runs only for the umbrella, even without PartOf=.
-			services := slices.DeleteFunc(slices.Clone(u.Wants), func(n string) bool {
-				return path.Ext(n) != ".service"
-			})
-			other := func(n string) bool { return !f.Has(n) && !slices.Contains(services, n) }
-			add(&f.Parts, services, func(p *platform.Unit) bool {
-				return p.Load == "loaded" && !slices.ContainsFunc(p.WantedBy, other)
-			})
+	for i := 0; i < len(g.Members()); i++ {
+		u := g.Members()[i]
+		if err := g.addUnits(ctx, describe, &g.Triggers, u.TriggeredBy, every); err != nil {
+			return nil, err
+		}
+		if err := g.addUnits(ctx, describe, &g.Parts, u.Parts, every); err != nil {
+			return nil, err
+		}
+		if !IsUmbrella(u) {
+			continue
+		}
+		if err := g.addWantedServices(ctx, describe, u); err != nil {
+			return nil, err
 		}
 	}
-	if err != nil {
-		return nil, err
+	return g, nil
+}
+
+// addWantedServices adds the services that an umbrella wants as parts, unless something outside the group wants them
+// too. Such a service runs only for the umbrella, even without PartOf=.
+func (g *UnitGroup) addWantedServices(ctx context.Context, describe Describe, umbrella *platform.Unit) error {
+	services := slices.DeleteFunc(slices.Clone(umbrella.Wants), func(name string) bool {
+		return path.Ext(name) != ".service"
+	})
+	isOutsider := func(name string) bool { return !g.Has(name) && !slices.Contains(services, name) }
+	return g.addUnits(ctx, describe, &g.Parts, services, func(u *platform.Unit) bool {
+		return u.Load == "loaded" && !slices.ContainsFunc(u.WantedBy, isOutsider)
+	})
+}
+
+// addUnits describes the named units that are not in the group yet, and appends those that belong there to list, which
+// is g.Parts or g.Triggers.
+func (g *UnitGroup) addUnits(
+	ctx context.Context, describe Describe, list *[]*platform.Unit, names []string, belongs func(*platform.Unit) bool,
+) error {
+	names = slices.DeleteFunc(slices.Clone(names), g.Has)
+	if len(names) == 0 {
+		return nil
 	}
-	return f, nil
+	found, err := describe(ctx, names...)
+	if err != nil {
+		return err
+	}
+	for i := range found {
+		u := &found[i]
+		if !g.Has(u.Name) && belongs(u) { // The name that was asked for may be an alias of a unit in the group.
+			*list = append(*list, u)
+		}
+	}
+	return nil
 }
 
 // IsUmbrella reports whether a unit only stands for others: it is a target, or a service
@@ -78,13 +96,13 @@ func IsUmbrella(u *platform.Unit) bool {
 }
 
 // Members returns the unit and its parts.
-func (f *UnitGroup) Members() []*platform.Unit { return append([]*platform.Unit{&f.Unit}, f.Parts...) }
+func (g *UnitGroup) Members() []*platform.Unit { return append([]*platform.Unit{&g.Unit}, g.Parts...) }
 
 // All returns the triggers, the unit and its parts. That is the order of a stop.
-func (f *UnitGroup) All() []*platform.Unit { return slices.Concat(f.Triggers, f.Members()) }
+func (g *UnitGroup) All() []*platform.Unit { return slices.Concat(g.Triggers, g.Members()) }
 
 // Has reports whether a unit belongs to the group.
-func (f *UnitGroup) Has(name string) bool { return slices.Contains(unitNames(f.All()), name) }
+func (g *UnitGroup) Has(name string) bool { return slices.Contains(unitNames(g.All()), name) }
 
 func unitNames(units []*platform.Unit) (names []string) {
 	for _, u := range units {
@@ -94,13 +112,13 @@ func unitNames(units []*platform.Unit) (names []string) {
 }
 
 // Needs reports whether a unit of the group must work.
-func (f *UnitGroup) Needs(u *platform.Unit) bool { return slices.Contains(f.needed(), u) }
+func (g *UnitGroup) Needs(u *platform.Unit) bool { return slices.Contains(g.needed(), u) }
 
 // needed returns the units that must work: the unit, and the parts that umbrellas start.
-func (f *UnitGroup) needed() []*platform.Unit {
-	out := []*platform.Unit{&f.Unit}
+func (g *UnitGroup) needed() []*platform.Unit {
+	out := []*platform.Unit{&g.Unit}
 	for i := 0; i < len(out); i++ {
-		for _, p := range f.Parts {
+		for _, p := range g.Parts {
 			startedByUmbrella := IsUmbrella(out[i]) && slices.Contains(out[i].Wants, p.Name)
 			if startedByUmbrella && !slices.Contains(out, p) {
 				out = append(out, p)
@@ -110,10 +128,11 @@ func (f *UnitGroup) needed() []*platform.Unit {
 	return out
 }
 
-// faulty returns the units that must work and do not.
-func (f *UnitGroup) faulty() (units []*platform.Unit) {
-	for i, u := range f.needed() {
-		isPart := i > 0
+// faulty returns the units that must work and do not. A part that has run to its end, or that a condition has skipped,
+// is not faulty.
+func (g *UnitGroup) faulty() (units []*platform.Unit) {
+	for _, u := range g.needed() {
+		isPart := u != &g.Unit
 		needNotStayActive := u.OneShot || u.Skipped
 		done := isPart && needNotStayActive && u.Active != "failed"
 		if !u.Up() && !done {
@@ -123,21 +142,21 @@ func (f *UnitGroup) faulty() (units []*platform.Unit) {
 	return units
 }
 
-// firstFaulty returns the first of those, or nil.
-func (f *UnitGroup) firstFaulty() *platform.Unit {
-	if units := f.faulty(); len(units) > 0 {
+// firstFaulty returns the first faulty unit, or nil.
+func (g *UnitGroup) firstFaulty() *platform.Unit {
+	if units := g.faulty(); len(units) > 0 {
 		return units[0]
 	}
 	return nil
 }
 
 // stopped reports whether nothing of the group runs or is about to start.
-func (f *UnitGroup) stopped() bool { return f.stillRunning() == "" }
+func (g *UnitGroup) stopped() bool { return g.stillRunning() == "" }
 
 // stillRunning says what keeps the group from being stopped, or returns "".
-func (f *UnitGroup) stillRunning() string {
+func (g *UnitGroup) stillRunning() string {
 	var all []string
-	for _, u := range f.All() {
+	for _, u := range g.All() {
 		if u.Alive() || u.Job {
 			all = append(all, unitState(u))
 		}
@@ -148,7 +167,7 @@ func (f *UnitGroup) stillRunning() string {
 // shownProcesses is how many processes of a unit a message names. Our choice.
 const shownProcesses = 5
 
-// unitState is "db.service is failed (failed), with the processes [7 8]".
+// unitState describes a unit for a message, as in "db.service is inactive (dead), with processes [7 8]".
 func unitState(u *platform.Unit) string {
 	text := fmt.Sprintf("%s is %s (%s)", u.Name, u.Active, u.Sub)
 	if !u.Up() && u.Failure != "" { // systemd calls it "activating" while it waits to restart it.

@@ -2,6 +2,15 @@
 // adds the address, and announces it to the neighbors. Further announcements and a longer check for a duplicate follow
 // in the background, so that a failover does not wait for them. The probe is skipped if the address was known to be
 // free on that interface a moment ago, which is called a vacancy.
+//
+// Call.Dialect says who calls the agent: our rgmanager within its own process (InProcess), an rgmanager that runs it
+// as the program ip.sh (RGManager), or Pacemaker (OCF). "rgmanager's agent" is the original ip.sh, whose messages and
+// exit statuses this one keeps. Call.IsProbe has nothing to do with probing the network: it means that Pacemaker only
+// asks whether the resource runs here.
+//
+// An error of agents.Quiet has only an exit status. agents.Transient marks a fault that may pass by itself, and
+// agents.Repairable one that the method repair can fix. With the parameter update_source, claimSource makes the
+// address the source of the routes of its network, and releaseSource undoes that. Without it, both do nothing.
 
 package network
 
@@ -33,10 +42,9 @@ const (
 	// vacancyLimit is how long after its removal or a probe an address can be added without a new probe. If another
 	// machine has taken it in that short time, the check after the start finds out.
 	vacancyLimit = time.Second
-	// addressWait is how long a start waits for the interface or for its own address,
-	// which networkd, NetworkManager or DHCP may be setting up again, and linkWait for
-	// its link: about what two switches need to agree after a cable was plugged in.
-	// Our choice.
+	// addressWait is how long a start waits for the interface or for its own address, which networkd, NetworkManager
+	// or DHCP may be setting up again. linkWait is how long it then waits for a link (a carrier). That is about what
+	// two switches need to agree after a cable was plugged in.
 	addressWait = 10 * time.Second
 	linkWait    = 3 * time.Second
 	// lossPause is how long a check under another manager waits before it looks again for a lost address or link. Our
@@ -235,7 +243,7 @@ func (ip *ipAgent) repair(ctx context.Context, c *agents.Call) error {
 	if err == nil {
 		return nil
 	}
-	state, _ = net.State() // without it, the first error counts
+	state, _ = net.State() // If this fails too, the error of add is reported.
 	if state != nil {
 		if _, _, gone := a.formerLink(c, state); gone != nil {
 			return gone // The interface has gone down again meanwhile.
@@ -357,7 +365,7 @@ func repeatAnnouncements(ctx context.Context, c *agents.Call, net agents.Net, l 
 		if err != nil {
 			return err
 		}
-		// The address has been removed or has moved, so another node may be announcing it by now.
+		// Stop if the address has been removed meanwhile. It may have moved, and another node may be announcing it.
 		state, err := net.State()
 		if err != nil {
 			return err
@@ -389,7 +397,8 @@ func (ip *ipAgent) announce(ctx context.Context, c *agents.Call) error {
 	return repeatAnnouncements(ctx, c, net, state.Link(have.Link), have.Prefix)
 }
 
-// locate finds the resource's address on this machine. have is nil if it is not there.
+// locate finds the resource's address on this machine. have is nil if it is not there. Otherwise its interface is in
+// state, so state.Link(have.Link) is not nil.
 func (ip *ipAgent) locate(
 	c *agents.Call, a address,
 ) (net agents.Net, have *platform.LinkAddr, state *platform.Network, err error) {
@@ -419,7 +428,7 @@ func (ip *ipAgent) stop(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	net.Refresh(a.Addr)
+	net.Refresh(a.Addr) // The next listing must show the address, even if another program has added it.
 	_, _, state, err := ip.locate(c, a)
 	if err != nil {
 		return err
@@ -480,7 +489,7 @@ func (ip *ipAgent) remove(c *agents.Call, net agents.Net, l *platform.Link, a ad
 			a.Addr, cmp.Or(removeErr, errors.New("it is still configured")))
 	case removeErr != nil:
 		c.Warnf("%v", removeErr)
-	case !have.Failed:
+	case !have.Failed: // Failed means that the kernel has found a duplicate, so the address was not free.
 		ip.vacant.Store(a.Addr, vacancy{have.Link, c.Env.Clock.Now()})
 	}
 	return nil
@@ -493,6 +502,8 @@ func (ip *ipAgent) status(ctx context.Context, c *agents.Call) error {
 	}
 	c.Tracef("Checking %s, Level %d", a.Text(), c.Depth)
 	net, have, state, err := ip.locate(c, a)
+	// A network manager may be replacing the address right now. Our rgmanager allows for that by itself, but for any
+	// other caller the check looks a second time.
 	lost := err == nil && isLost(c, state, have)
 	looksAgain := c.Dialect != agents.InProcess && !c.IsProbe()
 	if lost && looksAgain {
@@ -511,6 +522,7 @@ func (ip *ipAgent) status(ctx context.Context, c *agents.Call) error {
 		c.Warnf("%s is not configured", a.Text())
 		return agents.Quiet(agents.NotRunning)
 	}
+	// The address is missing. It can be added again at once only if the interface that it was on works.
 	if _, _, err := a.formerLink(c, state); err != nil {
 		return err
 	}
@@ -532,8 +544,8 @@ func (ip *ipAgent) checkPresent(
 ) error {
 	l := state.Link(have.Link)
 	c.Tracef("%s present on %s", a.Text(), l.Name)
-	// rgmanager's agent gives 7 for what follows, and 2 for an interface that
-	// is down. For Pacemaker 7 would mean that the address is not here.
+	// Choose takes the exit status for rgmanager first, and that for Pacemaker second. They differ because Pacemaker
+	// would conclude from NotRunning that the address is not here.
 	broken := c.Dialect.Choose(agents.NotRunning, agents.Generic)
 	down := c.Dialect.Choose(agents.BadArguments, agents.Generic)
 	if have.Failed {
@@ -596,6 +608,8 @@ func (ip *ipAgent) reorderAddresses(
 	if have.Prefix.Addr().Is6() {
 		return nil // an IPv6 address is never preferred, see Net.Add
 	}
+	// have is the first address of its network, and all others are Secondary. Removing the virtual ones and adding
+	// them again makes the interface's own address the first.
 	var before []netip.Prefix
 	own := netip.Addr{}
 	for _, x := range state.Addrs {

@@ -22,7 +22,7 @@ const (
 
 // ExamineAddress is the preflight check of an ip resource. It returns why the address does not fit this node's
 // networks, or is already in use.
-func ExamineAddress(ctx context.Context, n agents.PreflightResource, c *agents.Call, m agents.Machine) error {
+func ExamineAddress(ctx context.Context, res agents.PreflightResource, c *agents.Call, m agents.Machine) error {
 	a, err := parseAddress(c)
 	if err != nil {
 		return err
@@ -35,30 +35,35 @@ func ExamineAddress(ctx context.Context, n agents.PreflightResource, c *agents.C
 	if err != nil {
 		return err
 	}
-	if n.Active {
+	// A resource of the running configuration may be started on some node, so its address need not be free. Unless it
+	// is on this node already, there must be an interface for it.
+	if res.Active {
 		if a.find(c, state) == nil {
 			_, _, err = chooseLink(state, a, monitorLink(c))
 		}
 		return err
 	}
-	// An address that the cluster holds now is in use, but the change releases it.
-	mustBeFree := checkDuplicate(c) && !slices.Contains(n.Held, a.Addr.String())
-	if have := a.find(c, state); have != nil && mustBeFree {
+	// An address in Held need not be free either: the cluster uses it now, but releases it with this change.
+	mustBeFree := checkDuplicate(c) && !slices.Contains(res.Held, a.Addr.String())
+	have := a.find(c, state)
+	if have != nil && mustBeFree {
 		return fmt.Errorf("%s already has the address %v; choose a free one", state.Link(have.Link).Name, a.Addr)
 	}
-	l, p, err := chooseLink(state, a, ignoreLink)
+	link, prefix, err := chooseLink(state, a, ignoreLink) // The interface need not have a carrier now.
 	if err != nil {
 		return fmt.Errorf("%w; %s", err, placementAdvice(state, a))
 	}
-	if isReserved(p) {
-		return fmt.Errorf("%v is the first or last address of its network, which no host can use; choose another", p)
+	if isReserved(prefix) {
+		return fmt.Errorf("%v is the first or last address of its network, which no host can use; choose another",
+			prefix)
 	}
 	if !mustBeFree {
 		return nil
 	}
 	for range examineProbes {
-		// Probe cannot be used here, because it would mistake the same check by another node for a conflict.
-		owner, err := net.Claimed(ctx, l, a.Addr, examineWait)
+		// A start uses net.Probe. That cannot be used here, because it would mistake the same check by another node
+		// for a conflict.
+		owner, err := net.Claimed(ctx, link, a.Addr, examineWait)
 		if err != nil {
 			return fmt.Errorf("look for %v on other machines: %w", a.Addr, err)
 		}
@@ -87,7 +92,7 @@ func networksOf(state *platform.Network, a address) string {
 
 // isReserved reports whether an IPv4 address stands for its network or for the broadcast.
 func isReserved(p netip.Prefix) bool {
-	if !p.Addr().Is4() || p.Bits() > 30 {
+	if !p.Addr().Is4() || p.Bits() > 30 { // Networks of /31 and /32 reserve no address.
 		return false
 	}
 	hosts := ^uint32(0) >> p.Bits()
@@ -97,7 +102,7 @@ func isReserved(p netip.Prefix) bool {
 
 // placementAdvice says what to type instead of an address that fits no interface.
 func placementAdvice(state *platform.Network, a address) string {
-	a.bits = -1
+	a.bits = -1 // Try it without its prefix length, which may be the mistake.
 	if _, p, err := chooseLink(state, a, ignoreLink); err == nil {
 		return "write it as " + p.String()
 	}

@@ -13,7 +13,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file decides which interface an address belongs on. The longest prefix wins.
+// This file decides which interface an address belongs on. Its "candidates" are the interfaces whose network is the
+// narrowest one that contains it. An "entry" is one address on one interface, as the kernel lists it.
 
 // place returns what decides the interface of the address.
 func (a address) place() platform.ServiceAddr {
@@ -29,17 +30,18 @@ const (
 // chooseLink finds the interface for an address: the first of its candidates that works. The error
 // says what was wrong with each that came close.
 func chooseLink(n *platform.Network, a address, needsLink bool) (*platform.Link, netip.Prefix, error) {
-	var near []string
-	for _, h := range a.place().Candidates(n) {
+	var reasons []string
+	for _, candidate := range a.place().Candidates(n) {
 		switch {
-		case !h.Link.Up:
-			near = append(near, h.Link.Name+": it is down")
-		case needsLink && !n.HasLink(h.Link.Index):
-			near = append(near, h.Link.Name+": it has no link")
+		case !candidate.Link.Up:
+			reasons = append(reasons, candidate.Link.Name+": it is down")
+		case needsLink && !n.HasLink(candidate.Link.Index):
+			reasons = append(reasons, candidate.Link.Name+": it has no link")
 		default:
-			return h.Link, netip.PrefixFrom(a.Addr, h.Bits), nil
+			return candidate.Link, netip.PrefixFrom(a.Addr, candidate.Bits), nil
 		}
 	}
+	// No candidate works. The rest only builds the error: why is an interface in the address's network no candidate?
 	for _, have := range n.Addrs {
 		l := n.Link(have.Link)
 		if l == nil || !a.place().InNetworkOf(have) {
@@ -47,32 +49,33 @@ func chooseLink(n *platform.Network, a address, needsLink bool) (*platform.Link,
 		}
 		switch {
 		case a.prefer != "" && l.Name != a.prefer:
-			near = append(near, l.Name+": prefer_interface is "+a.prefer)
+			reasons = append(reasons, l.Name+": prefer_interface is "+a.prefer)
 		case !a.place().FitsPrefix(have.Prefix.Bits()):
-			near = append(near, fmt.Sprintf("%s: its address %v has a different prefix length", l.Name, have.Prefix))
+			reasons = append(reasons,
+				fmt.Sprintf("%s: its address %v has a different prefix length", l.Name, have.Prefix))
 		}
 	}
 	switch {
 	case a.prefer != "" && !slices.ContainsFunc(n.Links, func(l platform.Link) bool { return l.Name == a.prefer }):
-		near = []string{"prefer_interface is " + a.prefer + ", which does not exist"}
-	case len(near) == 0:
-		near = []string{"no interface has an address in its network"}
+		reasons = []string{"prefer_interface is " + a.prefer + ", which does not exist"}
+	case len(reasons) == 0:
+		reasons = []string{"no interface has an address in its network"}
 	}
 	return nil, netip.Prefix{}, agents.Fail(agents.Generic, "no interface for %s: %s",
-		a.Text(), strings.Join(slices.Compact(near), "; "))
+		a.Text(), strings.Join(slices.Compact(reasons), "; "))
 }
 
 // formerLink finds the interface for a lost address: the one that it was started on. While a network manager sets that
 // up again, another interface may seem to fit. The error is transient.
 func (a address) formerLink(c *agents.Call, n *platform.Network) (*platform.Link, netip.Prefix, error) {
-	name, _ := c.Env.FS.Readlink(a.recordFile()) // another cluster manager has left no record
-	for _, h := range a.place().Candidates(n) {
-		if name != "" && name != h.Link.Name {
+	name, _ := c.Env.FS.Readlink(a.recordFile()) // Without a record, any candidate will do.
+	for _, candidate := range a.place().Candidates(n) {
+		if name != "" && name != candidate.Link.Name {
 			continue
 		}
-		linkOK := !monitorLink(c) || n.HasLink(h.Link.Index)
-		if h.Link.Up && linkOK {
-			return h.Link, netip.PrefixFrom(a.Addr, h.Bits), nil
+		linkOK := !monitorLink(c) || n.HasLink(candidate.Link.Index)
+		if candidate.Link.Up && linkOK {
+			return candidate.Link, netip.PrefixFrom(a.Addr, candidate.Bits), nil
 		}
 	}
 	return nil, netip.Prefix{}, agents.Transient(agents.NotRunning,
@@ -85,7 +88,7 @@ func (a address) recordFile() string { return agents.RunRoot + "/addresses/" + a
 
 // recordLink writes recordFile. It is a symbolic link, because that is complete at once and waits for no disk.
 func (a address) recordLink(c *agents.Call, l *platform.Link) {
-	_ = c.Env.FS.Remove(a.recordFile()) // if this fails, so does the link
+	_ = c.Env.FS.Remove(a.recordFile()) // If an old record stays, Symlink fails and reports that.
 	if err := c.Env.FS.MkdirAll(path.Dir(a.recordFile()), 0o755); err != nil {
 		c.Warn(err)
 		return
@@ -103,14 +106,15 @@ func (a address) owns(c *agents.Call, n *platform.Network, have platform.LinkAdd
 	switch {
 	case l == nil: // it went away between two listings
 		return false
-	case slices.ContainsFunc(candidates, func(h platform.CandidateLink) bool { return h.Link == l }):
+	case slices.ContainsFunc(candidates, func(x platform.CandidateLink) bool { return x.Link == l }):
 		return true
 	}
 	if a.prefer != "" && a.prefer != l.Name { // Another resource has it, in another VRF.
 		return false
 	}
-	if name, _ := c.Env.FS.Readlink(a.recordFile()); name == l.Name { // the networks have changed since the start
-		return true
+	startedOn, _ := c.Env.FS.Readlink(a.recordFile()) // It is "" without a record.
+	if startedOn == l.Name {
+		return true // The networks have changed since the start.
 	}
 	// The entry is on an interface that does not fit the address now. It still counts if no interface fits, because
 	// this one may have lost its own address since the start. A host address (/32 or /128) counts only if the resource
@@ -135,7 +139,7 @@ func (a address) find(c *agents.Call, n *platform.Network) *platform.LinkAddr {
 // without that, because the card takes an address that nobody else has registered.
 func allowTakeover(c *agents.Call, n *platform.Network, l *platform.Link, a address) {
 	card, err := qeth.Find(c.Env.FS, n, l, a.Addr)
-	if card == nil {
+	if card == nil { // Most interfaces are not such a card. err is nil then, and Warn logs nothing.
 		c.Warn(err)
 		return
 	}
@@ -157,8 +161,8 @@ func Cards(files platform.FS, n *platform.Network, text, prefer string) (out []q
 	if err != nil {
 		return nil, nil
 	}
-	for _, h := range a.place().Candidates(n) {
-		card, err := qeth.Find(files, n, h.Link, a.Addr)
+	for _, candidate := range a.place().Candidates(n) {
+		card, err := qeth.Find(files, n, candidate.Link, a.Addr)
 		if err != nil {
 			return nil, err
 		}

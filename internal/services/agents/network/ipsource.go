@@ -17,25 +17,26 @@ const sourceFolder = agents.RunRoot + "/source-addresses/"
 
 func updatesSource(c *agents.Call) bool { return c.Bool("update_source") }
 
-// sourceRanks reads sourceFolder.
+// sourceRanks returns the rank of each address in sourceFolder.
 func sourceRanks(c *agents.Call) map[netip.Addr]int {
 	ranks := map[netip.Addr]int{}
-	files, _ := c.Env.FS.ReadDir(sourceFolder) // it is missing before the first start
+	files, _ := c.Env.FS.ReadDir(sourceFolder) // It is missing before the first start.
 	for _, f := range files {
 		if a, err := netip.ParseAddr(f.Name()); err == nil {
-			ranks[a], _ = strconv.Atoi(c.ReadText(sourceFolder + f.Name())) // a damaged file ranks last
+			ranks[a], _ = strconv.Atoi(c.ReadText(sourceFolder + f.Name())) // A damaged file ranks last.
 		}
 	}
 	return ranks
 }
 
-// claimSource gives an address the highest rank, unless it has one, and brings the routes of its network into line. It
-// reports whether they had to change.
-func claimSource(c *agents.Call, net agents.Net, have platform.LinkAddr) bool {
+// claimSource gives an address that this node has the highest rank, unless it has a rank already. It then makes the
+// routes of its network use the address with the highest rank, and reports whether they had to change. Errors in this
+// file are only logged as warnings, and do not fail the resource.
+func claimSource(c *agents.Call, net agents.Net, addr platform.LinkAddr) bool {
 	if !updatesSource(c) {
 		return false
 	}
-	ranks, own := sourceRanks(c), have.Prefix.Addr()
+	ranks, own := sourceRanks(c), addr.Prefix.Addr()
 	if _, ranked := ranks[own]; !ranked {
 		highest := 0
 		for _, rank := range ranks {
@@ -44,10 +45,11 @@ func claimSource(c *agents.Call, net agents.Net, have platform.LinkAddr) bool {
 		ranks[own] = highest + 1
 		c.Warn(c.WriteText(sourceFolder+own.String(), strconv.Itoa(ranks[own]), 0o644))
 	}
-	return chooseSource(c, net, ranks, have)
+	return chooseSource(c, net, ranks, addr)
 }
 
-// releaseSource gives the routes of an address back, or to the next address. The address itself may be gone.
+// releaseSource ends the rank of an address, and its use as the source. If other ranked addresses are left in its
+// network, the best of them takes over. The address itself may be gone.
 func releaseSource(c *agents.Call, net agents.Net, state *platform.Network, a address) {
 	if !updatesSource(c) {
 		return
@@ -64,13 +66,15 @@ func releaseSource(c *agents.Call, net agents.Net, state *platform.Network, a ad
 	}
 }
 
-// chooseSource makes the address with the highest rank in the network of another one its source.
-func chooseSource(c *agents.Call, net agents.Net, ranks map[netip.Addr]int, best platform.LinkAddr) (changed bool) {
+// chooseSource finds the address with the highest rank on the link and in the network of start, and makes it the
+// source for that network. It reports whether the routes have changed.
+func chooseSource(c *agents.Call, net agents.Net, ranks map[netip.Addr]int, start platform.LinkAddr) (changed bool) {
 	state, err := net.State()
 	if err != nil {
 		c.Warn(err)
 		return false
 	}
+	best := start
 	for _, x := range state.Addrs {
 		sameNetwork := x.Link == best.Link && x.Prefix.Masked() == best.Prefix.Masked()
 		if sameNetwork && ranks[x.Prefix.Addr()] > ranks[best.Prefix.Addr()] {

@@ -127,7 +127,7 @@ func (a lvsAgent) start(ctx context.Context, c *agents.Call) error {
 	if err := restoreDraining(c, table, b); err != nil {
 		return err
 	}
-	return setServers(c, table, b, nil)
+	return setServers(c, table, b, nil) // There are no results of checks yet.
 }
 
 // serversFile lists the real servers that a virtual server had at its last stop on this node.
@@ -174,7 +174,8 @@ func setVirtual(c *agents.Call, table agents.IPVS, v platform.VirtualServer) err
 	return table.Set(v)
 }
 
-// expireTemplates keeps persistence from tying a client to a real server that has failed.
+// expireTemplates keeps persistence from tying a client to a real server that has failed. A template is the kernel's
+// record of a client's real server, and the setting drops those whose server has the weight 0.
 func expireTemplates(c *agents.Call, v platform.VirtualServer) error {
 	if v.Persistence == 0 {
 		return nil
@@ -188,7 +189,7 @@ func (a lvsAgent) stop(_ context.Context, c *agents.Call) error {
 		return agents.NeverStarted(c, err)
 	}
 	if loaded, err := hasIPVS(c); !loaded {
-		return err
+		return err // Without IPVS there is nothing to stop, and err is nil.
 	}
 	table, err := a.open()
 	if err != nil {
@@ -196,14 +197,14 @@ func (a lvsAgent) stop(_ context.Context, c *agents.Call) error {
 	}
 	defer table.Close()
 	if have, err := table.Find(v); have == nil {
-		return err
+		return err // It is nil if the virtual server is gone already.
 	}
 	c.Infof("Removing the virtual server %v", v.At)
 	c.Warn(recordServers(c, table, v))
 	return table.Remove(v)
 }
 
-// reload takes changed parameters over. Open connections stay.
+// reload applies changed parameters through status, which corrects the kernel's table. Open connections stay.
 func (a lvsAgent) reload(ctx context.Context, c *agents.Call) error {
 	if err := a.validate(ctx, c); err != nil {
 		return err
@@ -211,7 +212,8 @@ func (a lvsAgent) reload(ctx context.Context, c *agents.Call) error {
 	return a.status(ctx, c)
 }
 
-// status succeeds even if real servers fail, because moving the load balancer to another node would not fix them.
+// status checks the virtual server and the real servers, and brings the kernel's table in line with the parameters and
+// the results. It succeeds even if real servers fail, because moving the load balancer would not fix them.
 func (a lvsAgent) status(ctx context.Context, c *agents.Call) error {
 	b, err := parseBalancer(c)
 	if err != nil {
@@ -237,7 +239,7 @@ func (a lvsAgent) status(ctx context.Context, c *agents.Call) error {
 		return agents.Quiet(agents.NotRunning)
 	case have == nil:
 		return agents.Repairable(agents.NotRunning, "the kernel has no virtual server %v", b.virtual.At)
-	case c.OnlyLooks():
+	case c.OnlyLooks(): // This is a probe, or the service is frozen, so nothing may be changed.
 		return nil
 	case *have != b.virtual:
 		if err := setVirtual(c, table, b.virtual); err != nil {
@@ -253,7 +255,8 @@ func (a lvsAgent) status(ctx context.Context, c *agents.Call) error {
 	return setServers(c, table, b, results)
 }
 
-// checkAll checks the real servers side by side. A check that found nothing out has no result.
+// checkAll checks the real servers concurrently. The result has nil for a server that works or is not checked, and the
+// error for one that fails. It has no entry for a server whose check was inconclusive.
 func (a lvsAgent) checkAll(ctx context.Context, b balancer) checkResults {
 	errs := make([]error, len(b.servers))
 	var wg sync.WaitGroup

@@ -1,3 +1,6 @@
+// An lvs resource is a load balancer in the kernel's IPVS. The kernel's "sync daemons" copy its table of connections
+// to the other nodes, so that the connections survive a failover.
+
 package network
 
 import (
@@ -21,7 +24,7 @@ type LVSBackup struct {
 	// Open connects to IPVS.
 	Open func() (agents.IPVS, error)
 
-	syncing bool            // this process has started the sync daemons
+	syncing bool            // the sync daemons may be running because of this process
 	loaded  map[string]bool // the schedulers whose modules it has asked for
 }
 
@@ -29,7 +32,7 @@ type LVSBackup struct {
 // each. It leaves the daemons alone unless a resource asks for them, or did so earlier.
 func (s *LVSBackup) Keep(ctx context.Context, resources []*agents.Call) error {
 	var want platform.ConnectionSync
-	var first *agents.Call
+	var first *agents.Call // The first resource that asks for a sync, or nil. want has its settings.
 	var faults []error
 	for _, c := range resources {
 		b, err := parseBalancer(c)
@@ -71,6 +74,8 @@ func (s *LVSBackup) Keep(ctx context.Context, resources []*agents.Call) error {
 		}
 	}
 	if first != nil || s.syncing {
+		// If no resource asks for a sync, want is zero, which stops the daemons. If that fails, syncing stays set, so
+		// that the next call tries again.
 		err := table.Sync(want)
 		s.syncing = first != nil || err != nil
 		faults = append(faults, err)

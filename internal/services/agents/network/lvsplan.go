@@ -12,7 +12,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file is the core of the agent lvs: what its parameters mean, and what to change in the kernel.
+// This file is the core of the agent lvs: what its parameters mean, and what to change in the kernel. The agent
+// runs the kernel's load balancer, IPVS. Clients connect to a virtual server, which passes each connection on to one
+// of its real servers. A real server with weight 0 keeps its connections, and gets no new ones.
 
 const (
 	// maxCheckSeconds bounds check_timeout. Our choice: all tries end within the 30 s of the action status.
@@ -70,7 +72,7 @@ func isHostAddress(a netip.Addr) bool {
 // parseVirtual reads what identifies the virtual server. A stop needs no more.
 func parseVirtual(c *agents.Call) (platform.VirtualServer, error) {
 	p := paramReader{c: c}
-	text, _, _ := strings.Cut(strings.TrimSpace(c.Param("address")), "/") // as the ip resource has it
+	text, _, _ := strings.Cut(strings.TrimSpace(c.Param("address")), "/") // An ip resource may add a prefix length.
 	address, err := netip.ParseAddr(text)
 	p.require(err == nil && isHostAddress(address), "address", "an IPv4 or IPv6 address of the service")
 	v := platform.VirtualServer{
@@ -145,8 +147,8 @@ func indexOfServer(servers []platform.RealServer, at netip.AddrPort) int {
 	return slices.IndexFunc(servers, func(s platform.RealServer) bool { return s.At == at })
 }
 
-// checkResults has nil for each real server that works, and the reason for each that fails. Of all others nothing
-// is known.
+// checkResults has nil for each real server that works, and the reason for each that fails. Nothing is known about a
+// server without an entry.
 type checkResults map[netip.AddrPort]error
 
 // serverChange is one change of the kernel's table.
@@ -171,7 +173,7 @@ func planServers(want, have []platform.RealServer, results checkResults) (change
 		case failure != nil:
 			s.Weight, why = 0, fmt.Sprintf("gets no new connections: %v", failure)
 		case !known && outOfService:
-			s.Weight, why = 0, "has not been checked yet" // unknown is not healthy again
+			s.Weight, why = 0, "has not been checked yet" // Only a passed check brings a server back.
 		}
 		if s.Weight > 0 {
 			serving++

@@ -59,12 +59,13 @@ func Ping(m agents.Machine) *agents.Agent {
 	}
 }
 
-// pingHosts asks all hosts at once, and succeeds at the first answer. A late answer to an earlier request counts.
+// pingHosts asks all hosts at once, and succeeds at the first answer. A late answer to an earlier request counts. If
+// none comes and this node could not ask, as for lack of sockets, it returns that error instead of a failed check.
 func pingHosts(ctx context.Context, c *agents.Call, m agents.Machine) error {
 	var requests sync.WaitGroup
 	hosts := strings.Fields(c.Param("hosts"))
 	failures := make(chan error, pingTries*len(hosts))
-	// Its cause is context.Canceled, unless a host has answered.
+	// The first answer cancels this context with the cause "answered". That ends the other requests and the pause.
 	waiting, end := context.WithCancelCause(ctx)
 	answered := errors.New("answered")
 	for try := 0; try < pingTries && waiting.Err() == nil; try++ {
@@ -77,7 +78,7 @@ func pingHosts(ctx context.Context, c *agents.Call, m agents.Machine) error {
 				}
 			})
 		}
-		_ = c.Sleep(waiting, pingPause) // an answer ends it early
+		_ = c.Sleep(waiting, pingPause) // If waiting has ended, so does the loop.
 	}
 	end(nil)
 	requests.Wait()

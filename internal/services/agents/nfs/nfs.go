@@ -35,7 +35,7 @@ func Export(m agents.Machine) *agents.Agent {
 	return &agents.Agent{
 		Type: "nfsexport",
 		Start: func(ctx context.Context, c *agents.Call) error {
-			n.holdUnits(ctx, c) // until rgmanager ends, because other services may use the server
+			n.holdUnits(ctx, c) // The hold lasts until rgmanager ends, because other services may use the server.
 			return n.withLock(ctx, c, func() error { return n.start(ctx, c, nfsMissing(c, nfsDaemons...)...) })
 		},
 		// The clients below have been unexported, and other services may use the server.
@@ -61,8 +61,7 @@ func Client(find agents.Resolver) *agents.Agent {
 type nfsClient struct{ resolver agents.Resolver }
 
 const (
-	// cacheAge is how long a cached export table is good: that of rgmanager's
-	// agent.
+	// cacheAge is how long a cached export table is good. It is the same as in rgmanager's agent.
 	cacheAge = 30 * time.Second
 	// lookupLimit bounds the name service in a status. Our choice: below the 5 s that
 	// the metadata gives it.
@@ -103,8 +102,9 @@ func knownOption(word string) bool {
 // options have one.
 func (n nfsClient) exportArgs(c *agents.Call) string {
 	opts := strings.Trim(c.Param("options"), ", ")
-	if id := c.Param("fsid"); id != "" &&
-		!slices.ContainsFunc(strings.Split(opts, ","), func(o string) bool { return strings.HasPrefix(o, "fsid=") }) {
+	id := c.Param("fsid")
+	isFSID := func(o string) bool { return strings.HasPrefix(o, "fsid=") }
+	if id != "" && !slices.ContainsFunc(strings.Split(opts, ","), isFSID) {
 		opts = strings.TrimSuffix("fsid="+id+","+opts, ",")
 	}
 	return opts
@@ -179,15 +179,15 @@ func (n nfsClient) verify(_ context.Context, c *agents.Call) error {
 }
 
 func (n nfsClient) start(ctx context.Context, c *agents.Call) error {
-	args := []string{"-i"}
+	args := []string{"-i"} // It ignores /etc/exports.
 	opts := n.exportArgs(c)
 	if opts != "" {
 		args = append(args, "-o", opts)
 	}
 	c.Infof("Adding export: %s (%s)", n.exportName(c), opts)
 	n.dropCache(c)
-	// exportfs ends with 0 although it could not resolve the target, and with 1
-	// although it exported, where its table was missing. So a failure is tried again, and a success is checked.
+	// exportfs exits with 0 even if it cannot resolve the target. If its table was missing, it exits with 1 although
+	// it has exported. So a failure is tried again, and a success is checked.
 	var last string
 	for range exportTries {
 		o, err := c.Exec(ctx, agents.QueryLimit, "exportfs", append(args, n.exportName(c))...)
@@ -232,7 +232,7 @@ func (n nfsClient) stop(ctx context.Context, c *agents.Call) error {
 	if left, err := n.lookup(ctx, c, freshTable); err != nil || left == "" {
 		return err
 	}
-	// Its table has another name for the target.
+	// It is still exported, because the table has the target under another name. Remove it under that one.
 	if err := c.ExecChecked(ctx, agents.QueryLimit, "exportfs", "-u",
 		bracketed(name)+":"+c.Param("path")); err != nil {
 		return err
@@ -245,7 +245,7 @@ func (n nfsClient) stop(ctx context.Context, c *agents.Call) error {
 
 func (n nfsClient) status(ctx context.Context, c *agents.Call) error {
 	name, err := n.lookup(ctx, c, c.Bool("use_cache"))
-	if agents.Code(err) == agents.NotInstalled && c.IsProbe() {
+	if agents.Code(err) == agents.NotInstalled && c.IsProbe() { // A node without exportfs exports nothing.
 		return agents.Quiet(agents.NotRunning)
 	}
 	if err != nil || name != "" {
@@ -322,7 +322,7 @@ func (n nfsClient) dropCache(c *agents.Call) {
 // blanks and, as \nnn, other characters.
 func parseExports(text string) []export {
 	var out []export
-	pending := ""
+	pending := "" // a path whose client is on the next line
 	for line := range strings.Lines(text) {
 		line = strings.TrimRight(line, " \t\r\n")
 		if line == "" {
@@ -362,6 +362,7 @@ func (n nfsClient) exportedAs(ctx context.Context, c *agents.Call, list []export
 			clients = append(clients, e.client)
 		}
 	}
+	// same returns the first client of the table that has one of some names, or "".
 	same := func(names []string) string {
 		for _, name := range names {
 			for _, cl := range clients {
@@ -378,14 +379,15 @@ func (n nfsClient) exportedAs(ctx context.Context, c *agents.Call, list []export
 	if len(clients) == 0 || n.resolver == nil {
 		return ""
 	}
-	if strings.ContainsAny(target, "*?@/") {
+	if strings.ContainsAny(target, "*?@/") { // A wildcard, a netgroup or a network has no other names.
 		return ""
 	}
 	ctx, cancel := platform.WithLimit(ctx, lookupLimit)
 	defer cancel()
 	found := n.resolve(ctx, target, same)
 	timedOut := found == "" && ctx.Err() != nil
-	// A stop must not depend on a name server (safety rule 10), so it goes by the names that it has found.
+	// Without an answer, a status check has no result. But a stop must not depend on a name server (safety rule 10),
+	// so it goes by the names that it has found. RecordUnknown only returns its argument.
 	if timedOut && c.IsStatusCheck() {
 		_ = c.RecordUnknown(platform.NoAnswer(fmt.Errorf("look up %s: the name service does not answer", target)))
 	}

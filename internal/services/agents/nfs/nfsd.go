@@ -34,7 +34,8 @@ const (
 	nfsRun = agents.RunRoot + "/nfs"
 	// scopeFile has the server scope while an nfsserver runs.
 	scopeFile = nfsRun + "/scope"
-	// ownerFile has the attachedList of the nfsserver that has taken the server over, until its stop has succeeded.
+	// ownerFile identifies the nfsserver resource that has taken the server over, until its stop has succeeded. It
+	// holds the path that attachedList returns for that resource.
 	ownerFile = nfsRun + "/owner"
 	// statdDropIn gives rpc.statd our options until the next boot.
 	statdDropIn = "/run/systemd/system/rpc-statd.service.d/haobox.conf"
@@ -117,7 +118,8 @@ func nfsThreads(c *agents.Call) int {
 	if !ok {
 		err := fmt.Errorf("timed out after %v asking the kernel whether the NFS server is running",
 			phrase.Duration(agents.QueryLimit))
-		c.Warn(c.RecordUnknown(platform.NoAnswer(err))) // so that 0 proves no stop
+		// The result is then 0. Recording the error keeps the call from taking that for proof of a stop.
+		c.Warn(c.RecordUnknown(platform.NoAnswer(err)))
 	}
 	n, _ := strconv.Atoi(strings.TrimSpace(text)) // there is no such file without the server's module
 	return n
@@ -130,7 +132,7 @@ func (n nfsd) withLock(ctx context.Context, c *agents.Call, f func() error) erro
 	if err := c.Env.FS.MkdirAll(nfsRun, 0o755); err != nil {
 		return err
 	}
-	made, err := c.Env.FS.OpenFile(file, agents.AppendFlags, 0o600)
+	made, err := c.Env.FS.OpenFile(file, agents.AppendFlags, 0o600) // This only creates the file.
 	if err != nil {
 		return err
 	}
@@ -160,7 +162,8 @@ func (n nfsd) holdUnits(ctx context.Context, c *agents.Call) {
 	}
 }
 
-// stopUnits stops the units of daemons. In a shutdown, systemctl could wait for the end of rgmanager.
+// stopUnits undoes holdUnits, and stops the units of daemons. It does not run systemctl, whose job could wait for the
+// end of rgmanager during a shutdown. Errors are only logged, because stop goes on to end the daemons itself.
 func (n nfsd) stopUnits(ctx context.Context, c *agents.Call, names []string) {
 	ctx, cancel := platform.WithLimit(ctx, c.Budget(nfsLimit))
 	defer cancel()
@@ -253,7 +256,7 @@ func (n nfsd) stop(ctx context.Context, c *agents.Call, names ...string) error {
 	if len(names) == 0 {
 		return nil
 	}
-	c.Resume(n.Kill, nfsPrograms(c, names)...)
+	c.Resume(n.Kill, nfsPrograms(c, names)...) // A suspended process could not obey the stop.
 	if hasSystemd(c) {
 		n.stopUnits(ctx, c, names)
 	}
@@ -310,7 +313,8 @@ func (nfsd) setThreads(ctx context.Context, c *agents.Call, count int) error {
 	if count > 0 {
 		words = append(words, strconv.Itoa(count))
 	}
-	if scope := c.ReadText(scopeFile); scope != "" {
+	scope := c.ReadText(scopeFile)
+	if scope != "" { // Run rpc.nfsd in a namespace of its own, whose host name is the scope.
 		words = append([]string{"unshare", "--uts", "sh", "-c", `echo "$0" >/proc/sys/kernel/hostname && exec "$@"`,
 			scope}, words...)
 	}
@@ -321,13 +325,15 @@ func (nfsd) setThreads(ctx context.Context, c *agents.Call, count int) error {
 // client its first lock (rpc.statd(8), "High-availability callouts").
 func statdOptions(c *agents.Call) (options []string) {
 	callouts := []string{"/usr/share/cluster/nfsserver.sh", "/usr/lib/ocf/resource.d/haobox/nfsserver"}
-	if i := slices.IndexFunc(callouts, c.Exists); i >= 0 {
+	i := slices.IndexFunc(callouts, c.Exists)
+	if i >= 0 {
 		options = []string{"-H", c.Env.FS.Path(callouts[i])}
 	} else {
 		c.Warnf("nfsserver.sh is not installed, so clients of NFS version 3 lose their locks if this node fails")
 	}
-	if p := c.Param("statdport"); p != "" {
-		options = append(options, "-p", p)
+	port := c.Param("statdport")
+	if port != "" {
+		options = append(options, "-p", port)
 	}
 	return options
 }
@@ -341,8 +347,9 @@ func (nfsd) prepareStatd(ctx context.Context, c *agents.Call) (outdated []string
 	}
 	options := strings.Join(statdOptions(c), " ")
 	for _, p := range agents.SystemDaemons(c, statDaemon) {
-		if strings.Contains(strings.ReplaceAll(c.ReadText(agents.ProcFile(p.PID, "cmdline")), "\x00", " "),
-			options+" ") {
+		// Each argument ends with a NUL, so the blank after the options makes sure that the last one matches in full.
+		commandLine := strings.ReplaceAll(c.ReadText(agents.ProcFile(p.PID, "cmdline")), "\x00", " ")
+		if strings.Contains(commandLine, options+" ") {
 			return nil, nil
 		}
 		outdated = []string{statDaemon}
@@ -397,14 +404,15 @@ func bindState(ctx context.Context, c *agents.Call, top, from, dir string) error
 	if isBound(c, dir) {
 		return nil
 	}
-	for _, f := range [][2]string{{top, from}, {varNFS, dir}} {
-		root, err := stateFolder(c, f[0], f[1])
+	for _, folder := range []struct{ top, dir string }{{top, from}, {varNFS, dir}} { // Both folders must exist.
+		root, err := stateFolder(c, folder.top, folder.dir)
 		if err != nil {
 			return err
 		}
 		c.Warn(root.Close())
 	}
 	source, target := c.Env.FS.Path(path.Join(top, from)), c.Env.FS.Path(path.Join(varNFS, dir))
+	// The source gets the SELinux label of the target, so that the daemons may use it.
 	agents.LabelLike(ctx, c, path.Join(varNFS, dir), path.Join(top, from))
 	return c.ExecChecked(ctx, agents.QueryLimit, "mount", "--bind", "--", source, target)
 }

@@ -29,6 +29,9 @@ import (
 //
 // A list is a folder with two folders, which have an empty file for each client. Each notification carries a state
 // number, which tells the client that the server has restarted since the last one.
+//
+// varNFS is /var/lib/nfs, and nfsRun is where the agents of this node share their state. nfsThreads is 0 while the
+// kernel's server is not running.
 const (
 	// formerClients had locks before the last start, and recentClients since then.
 	formerClients = "sm"
@@ -171,8 +174,8 @@ func attachClients(ctx context.Context, c *agents.Call, top, dir string) error {
 	for _, name := range recent {
 		err = errors.Join(err, list.Rename(recentClients+"/"+name, formerClients+"/"+name))
 	}
-	names, unread := clientsIn(list, formerClients)
-	if err := errors.Join(err, unread, addClients(c, top, dir, watched...)); err != nil {
+	names, readErr := clientsIn(list, formerClients)
+	if err := errors.Join(err, readErr, addClients(c, top, dir, watched...)); err != nil {
 		return fmt.Errorf("read the list of NFS clients in %s: %w", path.Join(top, dir), err)
 	}
 	forgetList(c)
@@ -348,7 +351,7 @@ func notifyClients(
 	if len(clients) == 0 || len(servers) == 0 {
 		return nil
 	}
-	if state == 0 || !inGrace(c) {
+	if state == 0 || !inGrace(c) { // With state 0, no agent has begun a grace period on this node.
 		return nil
 	}
 	servers = slices.Concat(servers, strings.Fields(c.ReadText(nameFile)))
@@ -360,6 +363,7 @@ func notifyClients(
 		return err
 	}
 	defer root.Close()
+	// Build a state folder for sm-notify, which notifies each client that has a file in sm.bak.
 	err = errors.Join(root.Mkdir("sm", 0o700), root.Mkdir("sm.bak", 0o700),
 		root.WriteFile("state", binary.NativeEndian.AppendUint32(nil, uint32(state)), 0o600))
 	for _, client := range clients {
@@ -370,14 +374,15 @@ func notifyClients(
 		}
 		err = errors.Join(err, root.WriteFile("sm.bak/"+client, []byte(text.String()), 0o600))
 	}
-	real := c.Env.FS.Path(dir)
+	realDir := c.Env.FS.Path(dir)
 	if err == nil { // sm-notify runs as the owner of its folder
 		err = c.ExecChecked(ctx, agents.QueryLimit, "chown", "-R", "--reference="+c.Env.FS.Path(statdFolder(c)+"/sm"),
-			"--", real)
+			"--", realDir)
 	}
 	if err == nil {
+		// With -n, sm-notify sends the state number that was written above, instead of increasing it.
 		err = c.ExecChecked(ctx, limit, "sm-notify",
-			append([]string{"-n", "-m", noticeMinutes, "-P", real}, options...)...)
+			append([]string{"-n", "-m", noticeMinutes, "-P", realDir}, options...)...)
 	}
 	if err != nil {
 		return fmt.Errorf("tell %d NFS clients of %s to reclaim their locks: %w", len(clients), servers[0], err)
@@ -399,8 +404,8 @@ func WithLocks(m agents.Machine, ip *agents.Agent) *agents.Agent {
 		if err := stop(ctx, c); err != nil {
 			return err
 		}
-		a, bad := network.AddressOf(c)
-		movesLocks := bad == nil && c.Bool("nfslock")
+		a, addressErr := network.AddressOf(c)
+		movesLocks := addressErr == nil && c.Bool("nfslock")
 		// On a cluster file system, the locks that this node holds would block the clients on the next node.
 		if movesLocks && nfsThreads(c) > 0 {
 			unlockErr := agents.WriteKernelFile(c, nfsControl+"/unlock_ip", a.String())
@@ -444,7 +449,8 @@ func (n nfsd) addAddress(ctx context.Context, c *agents.Call, start agents.Actio
 		return err
 	}
 	if state, err := net.State(); err != nil || state.Find(a) != nil {
-		return start(ctx, c) // its clients have their locks here
+		// If the address is here already, so are the locks of its clients. If that is unknown, restart nothing.
+		return start(ctx, c)
 	}
 	if c.Bool("nfslock") && needsNewGrace(c) {
 		c.Infof("Restarting the NFS server, so that the clients of %v can reclaim their locks", a)
@@ -490,6 +496,7 @@ func WithClients(m agents.Machine, start agents.Action) agents.Action {
 		}
 		n := nfsd{m}
 		err := n.withLock(ctx, c, func() error {
+			// outdated names rpc.statd if that is running without our options. It is then restarted.
 			outdated, err := n.prepareStatd(ctx, c)
 			if err != nil {
 				return err

@@ -13,6 +13,9 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// After a restart, an NFS server has a grace period in which its former clients may reclaim their locks. The daemon
+// nfsdcld keeps the database of those clients.
+//
 // Linux (seen in 6.12) tells nfsdcld of a client of version 4.0 when the client first opens a file,
 // but not when it reclaims one. nfsdcld forgets the former clients at the end of the grace period.
 // So such a client keeps its locks through one restart of the server, and loses them in the second.
@@ -32,6 +35,10 @@ const (
 
 // recordProgram adds clients to the database that nfsdcld(8) describes. nfs-utils has no
 // command for that, but its own tools for this database need Python, too.
+//
+// The database has a table for each epoch of the server. During a grace period, recovery is the previous epoch, and a
+// client is copied from that table, so only one that was allowed to reclaim is added. Afterwards recovery is 0, and
+// the client is simply inserted.
 const recordProgram = `import sqlite3, sys
 db = sqlite3.connect(sys.argv[1], timeout=20, isolation_level=None)
 db.execute("BEGIN IMMEDIATE")
@@ -46,7 +53,8 @@ func inVersion4Grace(c *agents.Call) bool {
 	return nfsThreads(c) > 0 && strings.HasPrefix(c.ReadText(version4Grace), "N")
 }
 
-// watchReclaims starts the process, which goes on after this one has ended.
+// watchReclaims starts the process that runs recordAction, which outlives the caller. That is needed only during a
+// grace period, and only if nfsdcld is serving the kernel, which it does through the pipe nfsd/cld.
 func watchReclaims(ctx context.Context, c *agents.Call) {
 	if !inVersion4Grace(c) || !trackerHasOpen(c, "/nfsd/cld") {
 		return

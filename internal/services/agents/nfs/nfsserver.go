@@ -1,6 +1,10 @@
 // This file has the agent nfsserver. A node has only one NFS server, so the agent takes it over: it stops the server,
 // mounts the service's state over that of the node, and starts the server again. The state lists the clients that may
 // reclaim their locks. For NFS version 4, the kernel keeps that list through a tracker, which is normally nfsdcld.
+// For version 3, rpc.statd keeps it, and a service's list is "attached" while it is mounted on attachedList.
+//
+// Three files on the node record the takeover. ownerFile names the attached list of the resource that has the server,
+// and scopeFile has the server scope. nameFile has the parameter krbhost, and is the last thing that a start writes.
 
 package nfs
 
@@ -65,7 +69,7 @@ func (n nfsServer) verify(_ context.Context, c *agents.Call) error {
 			dir)
 	}
 	if p := c.Param("statdport"); p != "" {
-		if n, err := strconv.ParseUint(p, 10, 16); err != nil || n == 0 {
+		if port, err := strconv.ParseUint(p, 10, 16); err != nil || port == 0 {
 			return agents.Fail(agents.BadArguments, "nfsserver:%s: statdport is %q; it must be a port from 1 to 65535",
 				c.Name, p)
 		}
@@ -87,7 +91,7 @@ func isLocalPath(p string) bool {
 func (nfsServer) ownsServer(c *agents.Call) bool { return isBound(c, attachedList(c)) }
 
 func (n nfsServer) start(ctx context.Context, c *agents.Call) error {
-	n.server.holdUnits(ctx, c)
+	n.server.holdUnits(ctx, c) // This keeps a shutdown from stopping the server before the service.
 	if n.status(ctx, c) == nil {
 		return nil
 	}
@@ -113,7 +117,7 @@ func (n nfsServer) start(ctx context.Context, c *agents.Call) error {
 
 // takeOver ends what runs with the node's own state, and puts that of the service in its place.
 func (n nfsServer) takeOver(ctx context.Context, c *agents.Call) error {
-	outdated, err := n.server.prepareStatd(ctx, c)
+	outdated, err := n.server.prepareStatd(ctx, c) // outdated has rpc.statd if that is running without our options.
 	if err != nil {
 		return err
 	}
@@ -167,13 +171,14 @@ func (nfsServer) scope(c *agents.Call) (string, error) {
 	return scope, err
 }
 
-// serve starts the daemons. The address comes later, so no client sees the server before it has its scope.
+// serve starts the daemons. The service starts its address later, so no client sees the server before it has its
+// scope.
 func (n nfsServer) serve(ctx context.Context, c *agents.Call) error {
 	trackers, _ := clientTracking(c)
 	if err := n.server.start(ctx, c, append([]string{statDaemon}, trackers...)...); err != nil {
 		return err
 	}
-	// nfsdcld goes to the background before it opens its database and waits for the kernel.
+	// nfsdcld goes to the background before it opens its database and waits for the kernel. It waits with inotify.
 	ready := func() bool {
 		return trackerHasOpen(c, "anon_inode:inotify") && trackerHasOpen(c, "/"+clientDaemon+"/main.sqlite")
 	}
@@ -188,12 +193,13 @@ func (n nfsServer) serve(ctx context.Context, c *agents.Call) error {
 	if err := n.startKernelServer(ctx, c, trackers); err != nil {
 		return err
 	}
-	// The count stays as it is. The call gives the server its scope, which a start by systemd has not done.
+	// The number of threads stays as it is. The call gives the server its scope, which a start by systemd has not
+	// done.
 	if err := n.server.setThreads(ctx, c, nfsThreads(c)); err != nil {
 		return err
 	}
 	watchReclaims(ctx, c)
-	if err := recordGracePeriod(c, nil); err != nil {
+	if err := recordGracePeriod(c, nil); err != nil { // nil: no clients of the node's own server are awaited.
 		return err
 	}
 	return c.WriteText(nameFile, c.Param("krbhost"), 0o600)
@@ -257,14 +263,15 @@ func (n nfsServer) stop(ctx context.Context, c *agents.Call) error {
 // releaseServer undoes takeOver and serve. It saves the clients, stops the daemons, and unmounts the state.
 func (n nfsServer) releaseServer(ctx context.Context, c *agents.Call) error {
 	for _, list := range attachedNames(c) {
-		c.Warn(saveClients(c, list))
+		c.Warn(saveClients(c, list)) // Warn logs an error, and ignores nil.
 	}
 	trackers, _ := clientTracking(c)
 	daemons := append([]string{kernelServer, mountDaemon}, trackers...)
 	if !mountsVersion3(c) {
 		daemons = append(daemons, statDaemon)
 	} else if mounts, err := agents.Mounts(c); err == nil && nfsThreads(c) > 0 {
-		// The node's own mounts need rpc.statd. They also keep lockd running, with the locks of our clients.
+		// The node's own mounts need rpc.statd. They also keep lockd running, with the locks of our clients. So
+		// those locks are dropped explicitly, on each local file system.
 		for _, m := range mounts {
 			if strings.HasPrefix(m.Source, "/dev/") {
 				c.Warn(agents.WriteKernelFile(c, nfsControl+"/unlock_filesystem", m.Point))
@@ -319,8 +326,8 @@ func (n nfsServer) recover(ctx context.Context, c *agents.Call) error {
 	return n.server.repair(ctx, c, slices.Concat(nfsDaemons, trackers)...)
 }
 
-// updateClient adds a client to a list, or drops it. rpc.statd calls it without parameters, and
-// means all attached lists. Its del-client is ignored: it also comes when the server stops.
+// updateClient adds a client to a list, or drops it. A call without the resource's parameters comes from rpc.statd,
+// and is for all attached lists. Its del-client is ignored, because rpc.statd also sends that when the server stops.
 func (n nfsServer) updateClient(ctx context.Context, c *agents.Call) error {
 	if len(c.Args) == 0 {
 		return agents.Fail(agents.BadArguments, "%s needs the name of a client", c.Action)

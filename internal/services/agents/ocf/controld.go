@@ -11,16 +11,18 @@ import (
 )
 
 // The OCF agent controld runs dlm_controld, and relies on Pacemaker for two things. It is started only when all absent
-// nodes are fenced, and the daemon asks Pacemaker's program dlm_stonith about a failed node.
+// nodes are fenced, and the daemon asks Pacemaker's program dlm_stonith about a failed node. This file
+// provides the first, and names the stand-in for the second.
 
 const (
 	// DLMAgent is the type of that agent.
 	DLMAgent = "controld"
-	// DLMFenceCommand is what dlm_controld looks for in its PATH. In CommandFolder it is fence_domain.
+	// DLMFenceCommand is what dlm_controld looks for in its PATH. Our CommandFolder has a link of that name, which
+	// runs fence_domain.
 	DLMFenceCommand = "dlm_stonith"
 
-	// domainLimit is how long a start of that agent waits for fencing, and domainEvery how often it asks. Ours: a
-	// start that has failed is tried again.
+	// domainLimit is how long a start of that agent waits for fencing, and domainEvery how often it asks. The values
+	// are our choice. The limit can be short, because a start that has failed is tried again.
 	domainLimit = time.Minute
 	domainEvery = 500 * time.Millisecond
 )
@@ -28,7 +30,9 @@ const (
 // awaitFencing waits, before a start of DLMAgent, until nobody is left to fence. A new dlm_controld knows nothing of a
 // node that failed before, and that node may still be writing.
 func awaitFencing(ctx context.Context, c *agents.Call) error {
-	if a, _ := resource.ParseOCFAgent(c.Param("agent")); a.Type != DLMAgent || c.Dialect == agents.OCF {
+	agent, _ := resource.ParseOCFAgent(c.Param("agent")) // The start itself reports a name that is not valid.
+	underPacemaker := c.Dialect == agents.OCF
+	if agent.Type != DLMAgent || underPacemaker {
 		return nil
 	}
 	for range platform.Poll(ctx, c.Env.Clock, domainEvery, domainLimit) {
@@ -37,7 +41,7 @@ func awaitFencing(ctx context.Context, c *agents.Call) error {
 		case err != nil:
 			return agents.Fail(agents.Generic, "%s: cannot start DLM because fenced does not answer: %w",
 				c.Instance(), err)
-		case domain.Established && len(domain.Victims) == 0:
+		case domain.Established && len(domain.Victims) == 0: // This node may rely on fencing, and none is pending.
 			return nil
 		}
 	}

@@ -99,7 +99,7 @@ func ocfAgent(c *agents.Call) (resource.OCFAgent, error) {
 	return a, nil
 }
 
-// CheckInstalled tells why the agent of a resource cannot be run.
+// CheckInstalled returns why the agent of a resource cannot be run, or nil.
 func CheckInstalled(c *agents.Call) error {
 	a, err := ocfAgent(c)
 	if err != nil {
@@ -118,6 +118,8 @@ func CheckInstalled(c *agents.Call) error {
 	return nil
 }
 
+// validate checks that the agent is installed. It also runs before each start, but calls the agent's own validation
+// only for the action validate-all.
 func (o *ocf) validate(ctx context.Context, c *agents.Call) error {
 	if err := CheckInstalled(c); err != nil {
 		return err
@@ -128,7 +130,8 @@ func (o *ocf) validate(ctx context.Context, c *agents.Call) error {
 	return nil
 }
 
-// run runs the agent with the environment of the API.
+// run runs the agent with the environment that the OCF resource agent API defines. word is the OCF action, here and
+// below. It can differ from c.Action, which is what the cluster manager has asked for.
 func (o *ocf) run(ctx context.Context, c *agents.Call, word string) error {
 	a, err := ocfAgent(c)
 	if err != nil {
@@ -147,6 +150,7 @@ func (o *ocf) run(ctx context.Context, c *agents.Call, word string) error {
 
 // environ returns the whole environment of an agent.
 func (o *ocf) environ(c *agents.Call, a resource.OCFAgent, word string) []string {
+	// The parameter check_level is the default. A deep check of the cluster manager (Depth 10 or 20) overrides it.
 	level := c.Param("check_level")
 	if level == "" || c.Depth > 0 {
 		level = strconv.Itoa(c.Depth)
@@ -154,7 +158,7 @@ func (o *ocf) environ(c *agents.Call, a resource.OCFAgent, word string) []string
 	interval := "0"
 	probes := c.IsProbe() || c.Bool(metaProbe)
 	if word == "monitor" && !probes {
-		interval = "1000" // anything but 0: this is not a probe
+		interval = "1000" // An OCF agent takes a monitor with the interval 0 for a probe. Any other value will do.
 	}
 	env := slices.Concat(o.commands.environ(c), a.Environ(), []string{
 		"OCF_RESOURCE_INSTANCE=" + c.Name, "OCF_CHECK_LEVEL=" + level, "OCF_RESKEY_crm_feature_set=" + FeatureSet,
@@ -170,6 +174,7 @@ func (o *ocf) environ(c *agents.Call, a resource.OCFAgent, word string) []string
 		env = append(env, "OCF_RESKEY_CRM_meta_timeout="+strconv.FormatInt(limit.Milliseconds(), 10))
 	}
 	for _, p := range c.Params {
+		// Parameters that the resource type "ocf" itself declares, such as agent, are not meant for the OCF agent.
 		ours := c.Declares(p.Name)
 		withheld := resource.IsNo(c.Param("promotable")) && isAboutRoles(p.Name)
 		if !ours && !withheld {
@@ -179,7 +184,8 @@ func (o *ocf) environ(c *agents.Call, a resource.OCFAgent, word string) []string
 	return env
 }
 
-// isAboutRoles reports whether a parameter tells an agent that its resource can be promoted.
+// isAboutRoles reports whether a parameter tells an agent that its resource can be promoted. The prefix "promot"
+// covers "promotable" and "promoted", and "master" is their older name.
 func isAboutRoles(name string) bool {
 	return strings.HasPrefix(name, resource.MetaPrefix+"promot") ||
 		strings.HasPrefix(name, resource.MetaPrefix+"master")
@@ -228,7 +234,7 @@ func result(c *agents.Call, word, typ string, o agents.Output) error {
 	case word == "promote" && o.ExitCode == agents.Unimplemented:
 		return agents.Fail(agents.Unimplemented, `%s: %s cannot be promoted; give the resource promotable="0"`,
 			c.Instance(), typ)
-	case word == "reload" && o.ExitCode == agents.Unimplemented:
+	case word == "reload" && o.ExitCode == agents.Unimplemented: // That action is optional.
 		return nil
 	case word == "monitor" && o.ExitCode == agents.NotRunning:
 		return agents.Fail(agents.NotRunning, "%s: %s is not running%s", c.Instance(), typ, o.ReasonSuffix())

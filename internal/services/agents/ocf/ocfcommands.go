@@ -36,11 +36,11 @@ func PacemakerCommands() []string {
 	}
 }
 
-// commandFolder keeps CommandFolder complete. No installation makes it, so it is there however this program came to
-// the machine. It is safe for concurrent use.
+// commandFolder creates CommandFolder at run time and keeps it complete, so that it does not depend on how this
+// program was installed. It is safe for concurrent use.
 type commandFolder struct {
 	mu sync.Mutex
-	// linked is the time of the last change of systemFolder whose programs all have links.
+	// linked is the modification time that systemFolder had when the links were last made.
 	linked time.Time
 }
 
@@ -48,7 +48,7 @@ type commandFolder struct {
 // the agent gets the real commands.
 func (f *commandFolder) environ(c *agents.Call) []string {
 	env := agents.BaseEnviron()
-	if c.Dialect == agents.OCF {
+	if c.Dialect == agents.OCF { // The caller is Pacemaker.
 		return env
 	}
 	if err := f.make(c.Env.FS); err != nil {
@@ -61,10 +61,13 @@ func (f *commandFolder) environ(c *agents.Call) []string {
 		return env
 	}
 	folder := c.Env.FS.Path(CommandFolder)
+	// BaseEnviron always has this entry.
 	env[slices.Index(env, "PATH="+agents.Path)] = "PATH=" + folder + ":" + agents.Path
 	return append(env, "HA_SBIN_DIR="+folder)
 }
 
+// make fills CommandFolder. Pacemaker's commands link to this program. All other programs of systemFolder link to
+// their originals, because the folder takes the place of systemFolder as HA_SBIN_DIR.
 func (f *commandFolder) make(files platform.FS) error {
 	self, err := os.Executable()
 	if err != nil {
@@ -77,6 +80,7 @@ func (f *commandFolder) make(files platform.FS) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	ours := append([]string{DLMFenceCommand}, PacemakerCommands()...)
+	// The links are made in order, so the folder is complete if the last one points to this program.
 	last, _ := files.Readlink(path.Join(CommandFolder, ours[len(ours)-1]))
 	if last == self && changed.Equal(f.linked) {
 		return nil

@@ -31,7 +31,8 @@ const recheckPause = 2 * time.Second
 
 func ocfRecord(c *agents.Call, folder string) string { return folder + url.PathEscape(c.Name) }
 
-// recordRunning records whether a running resource has processes of ours, unless that is on record.
+// recordRunning records whether a running resource has processes in its control group. The first record stays until
+// the resource has stopped.
 func recordRunning(c *agents.Call) {
 	if c.Exists(ocfRecord(c, ocfWithProcesses)) || c.Exists(ocfRecord(c, ocfWithoutProcesses)) {
 		return
@@ -86,11 +87,13 @@ func (o *ocf) monitor(ctx context.Context, c *agents.Call) error {
 //     Nothing has stopped it then.
 //   - The agent has reported success, but its monitor keeps saying that the resource is running.
 func (o *ocf) stop(ctx context.Context, c *agents.Call, kill agents.Kill) error {
-	began, cannotRun := c.Env.Clock.Now(), o.validate(ctx, c)
-	err := c.StopProgram(ctx, kill, cannotRun, func(ctx context.Context, c *agents.Call, word string) error {
-		err := o.run(ctx, c, word)
+	began := c.Env.Clock.Now()
+	// cannotRun is why the agent cannot run, or nil. The stop itself may find that out too, and sets it then.
+	cannotRun := o.validate(ctx, c)
+	err := c.StopProgram(ctx, kill, cannotRun, func(ctx context.Context, c *agents.Call, action string) error {
+		err := o.run(ctx, c, action)
 		switch agents.Code(err) {
-		case agents.NotRunning: // the API does not allow that status for a stop
+		case agents.NotRunning: // The OCF API does not allow that status for a stop, so the monitor decides.
 			return o.confirmStopped(ctx, c, err)
 		case agents.NotInstalled:
 			cannotRun = err
@@ -121,13 +124,16 @@ func (o *ocf) isStillRunning(ctx context.Context, c *agents.Call, began time.Tim
 		return false
 	}
 	limit := 2 * agents.ExitWait // Half of it is for the last monitor.
-	if c.Enforced > 0 {          // The check must not make a good stop time out.
+	// Enforced is the time after which rgmanager kills the stop. The check must not make a good stop time out, so it
+	// takes at most half of what is left.
+	if c.Enforced > 0 {
 		limit = min(limit, (c.Enforced-c.Env.Clock.Now().Sub(began))/2)
 	}
 	ctx, cancel := platform.WithLimit(ctx, limit)
 	defer cancel()
 	probe := *c
-	probe.Action, probe.Log = "status", func(slog.Level, string) {} // Monitors call a stopped resource an error.
+	// The output is dropped, because monitors log an error when they find a resource stopped.
+	probe.Action, probe.Log = "status", func(slog.Level, string) {}
 	probe.Params = slices.DeleteFunc(slices.Clone(c.Params), func(p agents.Param) bool { return p.Name == metaProbe })
 	probe.Params = append(probe.Params, agents.Param{Name: metaProbe, Value: "true"})
 	running := false

@@ -41,24 +41,25 @@ func Find(files platform.FS, n *platform.Network, l *platform.Link, a netip.Addr
 		l = parent
 	}
 	c := &Card{Interface: l.Name, Bus: l.Name, Address: a}
-	var faults []error
+	var faults []error // has the error of each read, in order, even if it is nil
 	read := func(file string) string {
 		text, err := files.ReadFile(file)
 		faults = append(faults, err)
 		return strings.TrimSpace(string(text))
 	}
-	// Only layer 3 has these files.
+	// Only a qeth card in layer 3 mode has this file. faults[0] is the error of reading it.
 	c.Enabled = read(c.device()+"/ipa_takeover/enable") == "1"
 	if errors.Is(faults[0], fs.ErrNotExist) {
 		return nil, nil
 	}
 	c.Inverted = read(c.file("invert")) == "1"
+	// Reading the file "add" returns the list.
 	for _, entry := range strings.Fields(read(c.file("add"))) {
 		if p, err := netip.ParsePrefix(entry); err == nil && p.Contains(a) {
 			c.Listed = true
 		}
 	}
-	if device, err := files.Readlink(c.device()); err == nil {
+	if device, err := files.Readlink(c.device()); err == nil { // Otherwise the interface's name stands in for Bus.
 		c.Bus = path.Base(device)
 	}
 	for _, err := range faults {

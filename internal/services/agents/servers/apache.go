@@ -21,15 +21,13 @@ const (
 	pageDepth = 10
 )
 
-// Apache runs an Apache HTTP server on the addresses of its service: with a
-// configuration that is made from the given one, in which each Listen has the
-// service's addresses and the pid file is the resource's own (the manual,
-// section 6.10, shows its log). For Pacemaker, without a service, the
-// addresses stay as configured.
+// Apache returns the agent that runs an Apache HTTP server on the addresses of its service. It generates a copy of the
+// given configuration, in which each Listen has those addresses and the pid file is the resource's own. Under
+// Pacemaker (the dialect OCF) there is no service, so the addresses stay as configured.
 func Apache(kill agents.Kill, web agents.WebClient) *agents.Agent {
 	a := apache{kill, web}
 	agent := serverAgent("apache", a.verify, a.start, a.stop, a.status)
-	agent.InProcess = nil // its status reads the configuration, which may hang
+	agent.InProcess = nil // No action runs inside rgmanager: even status reads the configuration, which may hang.
 	return agent
 }
 
@@ -44,7 +42,8 @@ func (a apache) server(c *agents.Call) *server {
 		programs: []string{"httpd", "apache2", "httpd-prefork", "httpd-worker", "httpd-event", "httpd.worker",
 			"httpd.event"}}
 	if p := c.Param("httpd"); p != "" {
-		s.programs, s.wrapped = append(s.programs, path.Base(p)), true
+		s.programs = append(s.programs, path.Base(p))
+		s.wrapped = true // The configured program may be a wrapper that starts one of another name.
 	}
 	return s
 }
@@ -85,6 +84,7 @@ func (a apache) command(c *agents.Call, config string, words ...string) (platfor
 	if cmd.Path, err = a.program(c); err != nil {
 		return platform.Cmd{}, err
 	}
+	// -D defines the resource's name, for <IfDefine> in the configuration.
 	args := append([]string{cmd.Path, "-D" + c.Name, "-d", root, "-f", config}, opts...)
 	cmd.Args = append(args, words...)
 	return cmd, a.makeRunFolders(c, vars)
@@ -122,7 +122,8 @@ func (a apache) verify(ctx context.Context, c *agents.Call) error {
 
 func (a apache) start(ctx context.Context, c *agents.Call) error {
 	s := a.server(c)
-	if done, err := s.beginStart(ctx, c, startLimit); done {
+	done, err := s.beginStart(ctx, c, startLimit)
+	if done { // The server is running already, or the preparation has failed.
 		return err
 	}
 	ips, err := requireAddresses(c)
@@ -152,40 +153,41 @@ func (a apache) start(ctx context.Context, c *agents.Call) error {
 // syntax check fails without them.
 func (a apache) makeRunFolders(c *agents.Call, vars []agents.Param) error {
 	for _, p := range vars {
-		k, v := p.Name, p.Value
-		isRunFolder := k == "APACHE_RUN_DIR" || k == "APACHE_LOCK_DIR"
-		if isRunFolder && path.IsAbs(v) {
-			if to, err := c.Env.FS.Readlink(v); err == nil { // Debian's /var/lock is one to /run/lock
-				if !path.IsAbs(to) {
-					to = path.Join(path.Dir(v), to)
-				}
-				v = to
+		dir := p.Value
+		isRunFolder := p.Name == "APACHE_RUN_DIR" || p.Name == "APACHE_LOCK_DIR"
+		if !isRunFolder || !path.IsAbs(dir) {
+			continue
+		}
+		// For a symbolic link, such as Debian's /var/lock, the folder that it points to is made.
+		if to, err := c.Env.FS.Readlink(dir); err == nil {
+			if !path.IsAbs(to) {
+				to = path.Join(path.Dir(dir), to)
 			}
-			if err := c.Env.FS.MkdirAll(v, 0o755); err != nil {
-				return agents.Fail(agents.Generic, "create the directory %s of %s: %w", k, c.Instance(), err)
-			}
+			dir = to
+		}
+		if err := c.Env.FS.MkdirAll(dir, 0o755); err != nil {
+			return agents.Fail(agents.Generic, "create the directory %s of %s: %w", p.Name, c.Instance(), err)
 		}
 	}
 	return nil
 }
 
-// stop lets the requests that are served end, for shutdown_wait seconds, and
-// then ends them. It says what is wrong with the configuration, as rgmanager's
-// agent does, but does not need it: that may be gone with its disk, or be the reason
-// for the stop.
+// stop gives the current requests shutdown_wait seconds to finish (SIGWINCH), and then ends the server. It only warns
+// of a faulty configuration, because the file may be gone with its disk, or be the reason for the stop.
 func (a apache) stop(ctx context.Context, c *agents.Call) error {
 	s := a.server(c)
 	// If the check hangs on a dead disk, it is left behind and the stop goes on. It changes no field of c.
-	err, ok := agents.WithLimit(c, agents.ConfigCheckLimit+agents.KillWait, func() error {
+	err, inTime := agents.WithLimit(c, agents.ConfigCheckLimit+agents.KillWait, func() error {
 		return verifyServer(ctx, c, a.verify)
 	})
 	if err != nil {
 		c.Warnf("%v", err)
-	} else if !ok {
+	} else if !inTime {
 		c.Warnf("Verifying Configuration Of %s > It Does Not Answer", c.Instance())
 	}
 	wait := stopWait(c, shutdownWait)
 	if c.Dialect == agents.OCF {
+		// Pacemaker kills the agent at its timeout, so half of the time is left for the later signals.
 		wait = min(wait, c.Budget(startLimit)/2)
 	}
 	return s.stop(ctx, c, stopStep{agents.SIGWINCH, wait}, stopStep{agents.SIGTERM, apacheTermWait})
@@ -207,8 +209,8 @@ func (a apache) status(ctx context.Context, c *agents.Call) error {
 	return nil
 }
 
-// checkPages asks the server at its addresses for its status page, and where that
-// is closed for "/". An answer below 500 shows that it works.
+// checkPages checks that the server answers at the addresses of its Listen lines. All fixed ones must answer, which
+// are those outside of any section.
 func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 	text, err := readServerConf(c, generatedFile(c, agents.ConfRoot, "httpd.conf"))
 	if err != nil {
@@ -219,27 +221,8 @@ func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	fixed, conditional := listenAddresses(text, vars)
-	ask := func(at netip.AddrPort) error {
-		var last error
-		for _, page := range []string{"/server-status?auto", "/"} {
-			one, cancel := platform.WithLimit(ctx, pageLimit)
-			status, err := a.web.Get(one, at, page)
-			cancel()
-			switch {
-			case err != nil:
-				return fmt.Errorf("no answer to GET %s: %w", page, err)
-			case status < 400:
-				return nil
-			case status >= 500:
-				last = fmt.Errorf("GET %s returned HTTP %d", page, status)
-			default:
-				last = nil // it works and says that it does not show the page
-			}
-		}
-		return last
-	}
 	for _, at := range fixed {
-		if err := ask(at); err != nil {
+		if err := a.askPages(ctx, at); err != nil {
 			return agents.Fail(agents.Generic, "Checking %s at %s > Failed: %w", c.Instance(), at, err)
 		}
 		c.Debugf("Checking %s at %s > Succeed", c.Instance(), at)
@@ -249,7 +232,7 @@ func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 	}
 	// All Listen lines are in sections such as <IfModule>, which may not apply. So one answer is enough.
 	for _, at := range conditional {
-		err = ask(at)
+		err = a.askPages(ctx, at)
 		if err == nil {
 			c.Debugf("Checking %s at %s > Succeed", c.Instance(), at)
 			return nil
@@ -257,4 +240,26 @@ func (a apache) checkPages(ctx context.Context, c *agents.Call) error {
 	}
 	return agents.Fail(agents.Generic, "Checking %s > Failed: none of the addresses in %s answers (%v)",
 		c.Instance(), generatedFile(c, agents.ConfRoot, "httpd.conf"), err)
+}
+
+// askPages asks the server at one address for its status page, and for "/" if that fails with an HTTP error. An answer
+// below 500 shows that the server works.
+func (a apache) askPages(ctx context.Context, at netip.AddrPort) error {
+	var last error
+	for _, page := range []string{"/server-status?auto", "/"} {
+		pageCtx, cancel := platform.WithLimit(ctx, pageLimit)
+		status, err := a.web.Get(pageCtx, at, page)
+		cancel()
+		switch {
+		case err != nil:
+			return fmt.Errorf("no answer to GET %s: %w", page, err)
+		case status < 400:
+			return nil
+		case status >= 500:
+			last = fmt.Errorf("GET %s returned HTTP %d", page, status)
+		default:
+			last = nil // The server works, and only refuses the page.
+		}
+	}
+	return last
 }

@@ -34,6 +34,7 @@ func envvars(c *agents.Call, root string) ([]agents.Param, error) {
 	if err != nil {
 		return nil, agents.Fail(agents.BadArguments, "read variables of %s: %w", c.Instance(), err)
 	}
+	// Debian keeps further instances in folders such as /etc/apache2-shop, whose SUFFIX is "-shop".
 	suffix, _ := strings.CutPrefix(path.Base(root), "apache2")
 	if !strings.HasPrefix(suffix, "-") {
 		suffix = ""
@@ -67,7 +68,7 @@ func isName(s string) bool {
 	return !beginsWithDigit && agents.Alphanumeric(s, "_")
 }
 
-// expand replaces $NAME and ${NAME}; unknown ones become empty.
+// expand replaces $NAME and ${NAME} by the last value in vars; unknown ones become empty.
 func expand(s string, vars []agents.Param) string {
 	var b strings.Builder
 	for {
@@ -104,13 +105,13 @@ func expand(s string, vars []agents.Param) string {
 // rewriter turns a server's configuration into the resource's.
 type rewriter struct {
 	c     *agents.Call
-	root  string
-	vars  []agents.Param
-	ips   []netip.Addr
+	root  string         // the ServerRoot in effect, for relative includes
+	vars  []agents.Param // those of envvars
+	ips   []netip.Addr   // the addresses of the service
 	out   strings.Builder
-	stack []string // open sections
-	seen  []listen
-	files int
+	stack []string // the opening lines of the open sections, such as "<IfModule ssl_module>"
+	seen  []listen // the Listen lines that have been written
+	files int      // how many included files have been read
 }
 
 // listen is an address in the output, with the sections it appears in.
@@ -134,7 +135,7 @@ func (a apache) rewrite(c *agents.Call, file string, ips []netip.Addr, pid strin
 	}
 	r.out.WriteString(generatedHeader(c, file))
 	fmt.Fprintf(&r.out, "PidFile \"%s\"\n", pid)
-	if err := r.file(file, text, 0); err != nil {
+	if err := r.copyFile(file, text, 0); err != nil {
 		return "", err
 	}
 	return r.out.String(), nil
@@ -147,6 +148,7 @@ func parseDirective(line string) (string, []string) {
 	if line == "" || line[0] == '#' {
 		return "", nil
 	}
+	// SplitWords would drop a single backslash, as a shell does. Doubling them keeps them in the arguments.
 	words, err := agents.SplitWords(strings.ReplaceAll(line, `\`, `\\`))
 	if err != nil || len(words) == 0 {
 		words = strings.Fields(line)
@@ -173,7 +175,9 @@ func logicalLines(text string) []string {
 	return out
 }
 
-func (r *rewriter) file(name, text string, depth int) error {
+// copyFile writes the text of a file to the output. A case that ends with continue has replaced or dropped its line;
+// all other lines are copied. depth is the number of includes that lead to the file.
+func (r *rewriter) copyFile(name, text string, depth int) error {
 	for _, line := range logicalLines(text) {
 		d, args := parseDirective(line)
 		setsPort := slices.Contains([]string{"listen", "port"}, d) && len(args) > 0
@@ -186,11 +190,11 @@ func (r *rewriter) file(name, text string, depth int) error {
 		case strings.HasPrefix(d, "<"):
 			r.stack = append(r.stack, strings.TrimSpace(line))
 		case d == "pidfile":
-			continue // ours stands at the top
+			continue // rewrite has put ours at the top.
 		case d == "serverroot" && len(args) == 1:
 			r.root = expand(args[0], r.vars)
 		case setsPort && len(r.ips) > 0:
-			if err := r.listen(name, args); err != nil {
+			if err := r.writeListen(name, args); err != nil {
 				return err
 			}
 			continue
@@ -208,9 +212,9 @@ func (r *rewriter) file(name, text string, depth int) error {
 	return nil
 }
 
-// listen writes one Listen with the addresses of the service, each once in a
-// section: the server refuses to listen twice.
-func (r *rewriter) listen(file string, args []string) error {
+// writeListen replaces one Listen by a line for each address of the service. It leaves out a line that this section or
+// an enclosing one has already, because the server refuses to listen twice.
+func (r *rewriter) writeListen(file string, args []string) error {
 	port, ok := listenPort(expand(args[0], r.vars))
 	if !ok {
 		return agents.Fail(agents.BadArguments, "%s: Listen %s has no port from 1 to 65535", file, args[0])
@@ -218,10 +222,11 @@ func (r *rewriter) listen(file string, args []string) error {
 	for _, ip := range r.ips {
 		l := listen{slices.Clone(r.stack),
 			strings.Join(append([]string{netip.AddrPortFrom(ip, port).String()}, args[1:]...), " ")}
-		if slices.ContainsFunc(r.seen, func(o listen) bool {
+		covers := func(o listen) bool {
 			inEnclosingSection := len(o.stack) <= len(l.stack) && slices.Equal(o.stack, l.stack[:len(o.stack)])
 			return inEnclosingSection && o.text == l.text
-		}) {
+		}
+		if slices.ContainsFunc(r.seen, covers) {
 			continue
 		}
 		r.seen = append(r.seen, l)
@@ -268,7 +273,7 @@ func (r *rewriter) include(pattern string, depth int) (done bool, err error) {
 	}
 	for i, n := range names {
 		fmt.Fprintf(&r.out, "# from %s\n", n)
-		if err := r.file(n, texts[i], depth+1); err != nil {
+		if err := r.copyFile(n, texts[i], depth+1); err != nil {
 			return false, err
 		}
 	}
@@ -325,9 +330,9 @@ func (r *rewriter) glob(pattern string) ([]string, error) {
 	return names, nil
 }
 
-// listenAddresses are the addresses of the Listen lines of a generated configuration:
-// those outside of all sections, and those that depend on something. Lines
-// without an address are asked for at the loopback address.
+// listenAddresses returns where a client can reach the Listen lines of a generated configuration. fixed are those
+// outside of all sections. conditional are those in a section such as <IfModule>, which may not apply. A line without
+// an address yields the loopback address.
 func listenAddresses(text string, vars []agents.Param) (fixed, conditional []netip.AddrPort) {
 	level := 0
 	for _, line := range logicalLines(text) {

@@ -28,9 +28,9 @@ func (s *server) awaitListening(ctx context.Context, c *agents.Call, want []neti
 	if len(want) == 0 {
 		return nil
 	}
-	pid, _ := s.readPID(c)
+	pid, _ := s.readPID(c) // Without a live process, no listener is found, and the wait fails.
 	var missing []netip.AddrPort
-	if c.Poll(ctx, agents.PollInterval, agents.SignalWait, func() bool {
+	listensEverywhere := func() bool {
 		missing = nil
 		for _, at := range want {
 			if !HasListener(c, pid, at) {
@@ -38,11 +38,12 @@ func (s *server) awaitListening(ctx context.Context, c *agents.Call, want []neti
 			}
 		}
 		return len(missing) == 0
-	}) {
+	}
+	if c.Poll(ctx, agents.PollInterval, agents.SignalWait, listensEverywhere) {
 		return nil
 	}
 	return fmt.Errorf("%s (process %d) is not listening on %v: is the address on this node, and the port free?",
-		s.programs[0], pid, missing)
+		s.programs[0], pid, missing) // The first program is the server's usual name.
 }
 
 // HasListener reports whether a process listens for TCP connections at an
@@ -74,6 +75,7 @@ type endpoint struct{ network, address string }
 func endpoints(c *agents.Call, pid int, local bool) (out []endpoint) {
 	if local {
 		for _, f := range listeners(c, pid, "net/unix") {
+			// This leaves out sockets without a name, abstract ones, and paths with a space.
 			if len(f) == unixPath+1 && strings.HasPrefix(f[unixPath], "/") {
 				out = append(out, endpoint{"unix", f[unixPath]})
 			}
@@ -103,8 +105,8 @@ func dialable(at netip.AddrPort) netip.AddrPort {
 	return at
 }
 
-// listeners are the lines, in fields, of a table of sockets that are listening
-// sockets of a process (proc(5), /proc/net/tcp and /proc/net/unix).
+// listeners returns the listening sockets of a process, each as the columns of its line in a table such as "net/tcp".
+// The table has the sockets of all processes, so they are matched by inode with the open files of this one.
 func listeners(c *agents.Call, pid int, table string) [][]string {
 	entries, err := c.Env.FS.ReadDir(agents.ProcFile(pid, "fd"))
 	if err != nil {
@@ -133,8 +135,8 @@ func listeners(c *agents.Call, pid int, table string) [][]string {
 	return out
 }
 
-// ProcAddress reads "0100007F:0035": words of 32 bits as the machine holds
-// them, and the port as a number.
+// ProcAddress parses an address of /proc/net/tcp, such as "0100007F:0035". Both parts are hexadecimal. The IP address
+// consists of 32-bit words in the byte order of the machine.
 func ProcAddress(s string) (netip.AddrPort, bool) {
 	addr, port, ok := strings.Cut(s, ":")
 	n, err := strconv.ParseUint(port, 16, 16)
@@ -152,6 +154,6 @@ func ProcAddress(s string) (netip.AddrPort, bool) {
 		}
 		raw = binary.NativeEndian.AppendUint32(raw, uint32(word))
 	}
-	a, _ := netip.AddrFromSlice(raw)
+	a, _ := netip.AddrFromSlice(raw) // It has 4 or 16 bytes, so this cannot fail.
 	return netip.AddrPortFrom(a, uint16(n)), true
 }

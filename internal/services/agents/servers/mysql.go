@@ -16,9 +16,9 @@ import (
 	"github.com/haobox/haobox/platform/nss"
 )
 
-// MySQL runs a MySQL or MariaDB server on listen_address, or on the addresses
-// of its service, below mysqld_safe, which starts it again when it crashes.
-// Where a package has no mysqld_safe, the server is started itself.
+// MySQL returns the agent that runs a MySQL or MariaDB server on listen_address, or on the addresses of its service.
+// The server runs under mysqld_safe, a wrapper that restarts it when it crashes. If the package has no mysqld_safe,
+// the agent starts the server directly. In this file, "safe" always means that wrapper.
 func MySQL(kill agents.Kill, asker agents.Asker) *agents.Agent {
 	m := mysql{kill, asker}
 	return serverAgent("mysql", m.verify, m.start, m.stop, m.status)
@@ -34,13 +34,14 @@ func (mysql) config(c *agents.Call) string { return pathParam(c, "config_file", 
 
 func (m mysql) server(c *agents.Call) *server {
 	s := &server{kill: m.kill, pidFile: pidFile(c), programs: []string{"mysqld", "mariadbd"}}
-	s.readiness = readinessCheck{Asker: m.asker, preferUnix: true} // it speaks first
+	// The check sends no request, because the server greets each client by itself.
+	s.readiness = readinessCheck{Asker: m.asker, preferUnix: true}
 	// A server that mysqld_safe was just starting has no pid file yet.
 	s.extraProcesses = func(c *agents.Call) []int { return s.processGroup(c, m.safePID(c, s)) }
 	return s
 }
 
-// safePIDFile is the file with the process of mysqld_safe.
+// safePIDFile returns the file in which start records the process ID of mysqld_safe.
 func (s *server) safePIDFile() string { return strings.TrimSuffix(s.pidFile, ".pid") + ".safe" }
 
 func (m mysql) verify(_ context.Context, c *agents.Call) error {
@@ -84,9 +85,10 @@ func (m mysql) start(ctx context.Context, c *agents.Call) error {
 	}
 	s := m.server(c)
 	if _, state := s.readPID(c); state != pidAlive {
-		m.stopSafe(ctx, c, s, 0) // it would start the server as well
+		m.stopSafe(ctx, c, s, 0) // A mysqld_safe that is left over would start a second server.
 	}
-	if done, err := s.beginStart(ctx, c, set.startup); done {
+	done, err := s.beginStart(ctx, c, set.startup)
+	if done { // It has failed, or the server is running already.
 		return err
 	}
 	ips, err := findAddresses(c)
@@ -115,7 +117,9 @@ func (m mysql) start(ctx context.Context, c *agents.Call) error {
 	if err == nil {
 		err = s.awaitReady(ctx, c, set.startup, gone)
 		if err != nil && !gone() {
-			c.Warn(p.Signal(os.Kill)) // MariaDB hangs when it is told to end while it starts, so the stop would fail
+			// MariaDB hangs if it gets SIGTERM while it starts, so the stop that follows would fail. This kills the
+			// program with all its descendants.
+			c.Warn(p.Signal(os.Kill))
 		}
 	}
 	if err != nil {
@@ -125,7 +129,8 @@ func (m mysql) start(ctx context.Context, c *agents.Call) error {
 	return finishStart(c, err)
 }
 
-// chownPIDFolder lets the server write its pid file: it does so as its own user.
+// chownPIDFolder gives the folder of the pid file to the server's user, because the server writes that file as that
+// user. words are the server's options, which may name another user than mysql.
 func (m mysql) chownPIDFolder(ctx context.Context, c *agents.Call, words []string) error {
 	user := "mysql"
 	for i, w := range words {
@@ -164,7 +169,7 @@ func chownFolder(ctx context.Context, c *agents.Call, dir, user string) error {
 	return nil
 }
 
-// safePID is the process of mysqld_safe in its file, alive or not, or 0.
+// safePID returns the recorded process ID of mysqld_safe, whether or not that is alive, or 0.
 func (m mysql) safePID(c *agents.Call, s *server) int {
 	pid, _ := c.ReadPIDFile(s.safePIDFile())
 	return pid
@@ -179,7 +184,8 @@ func (m mysql) runningSafePID(c *agents.Call, s *server) int {
 	if mine, sure := c.OwnsProcess(pid); sure && !mine {
 		return 0
 	}
-	// Its number may be another program's by now.
+	// The process ID may have been reused, so the command line must be that of a mysqld_safe with our pid file. Each
+	// argument there ends with a NUL byte.
 	line := c.ReadText(agents.ProcFile(pid, "cmdline"))
 	if !strings.Contains(line, "safe\x00") || !strings.Contains(line, path.Base(s.pidFile)) {
 		return 0
@@ -187,17 +193,16 @@ func (m mysql) runningSafePID(c *agents.Call, s *server) int {
 	return pid
 }
 
-// stop ends the server; mysqld_safe ends when the server has ended in order. If
-// the server had crashed, mysqld_safe may be about to start it again: then it
-// is ended first (it takes no signal but SIGKILL).
+// stop ends the server, after which mysqld_safe exits by itself. If the server has crashed, mysqld_safe may be about
+// to restart it, so it is killed first. It ignores all signals but SIGKILL.
 func (m mysql) stop(ctx context.Context, c *agents.Call) error {
 	s := m.server(c)
 	wait := stopWait(c, shutdownWait)
 	if _, state := s.readPID(c); state != pidAlive && s.findMain(c) == 0 {
 		m.stopSafe(ctx, c, s, 0)
 	} else {
-		// mysqld_safe may have started it a moment ago; MariaDB hangs when it is
-		// told to end while it starts.
+		// mysqld_safe may have restarted the server a moment ago, and MariaDB hangs if it gets SIGTERM while it
+		// starts. So wait a little until it answers or is gone. The stop goes on in any case.
 		soon, cancel := platform.WithLimit(ctx, agents.SignalWait)
 		defer cancel()
 		c.Poll(soon, agents.PollInterval, agents.SignalWait, func() bool {
@@ -219,8 +224,8 @@ func (m mysql) stop(ctx context.Context, c *agents.Call) error {
 	return nil
 }
 
-// stopSafe waits for the end of mysqld_safe, and then ends it with all that it
-// has started: a server on its way may not even have the server's name yet.
+// stopSafe gives mysqld_safe the time wait to exit, and then kills its whole process group. That includes a server
+// that is just being started, and cannot be recognized by its name yet.
 func (m mysql) stopSafe(ctx context.Context, c *agents.Call, s *server, wait time.Duration) {
 	if c.Poll(ctx, agents.PollInterval, wait, func() bool { return m.runningSafePID(c, s) == 0 }) {
 		return

@@ -17,10 +17,9 @@ import (
 // rgmanager's agent.
 const namedWait = 5 * time.Second
 
-// BIND runs a BIND name server on the addresses of its service, with a
-// configuration made from the given one: listen-on, listen-on-v6 and pid-file
-// of its options are the resource's. It runs as the user named or bind, if
-// there is one and named_options does not say another.
+// BIND runs a BIND name server on the addresses of its service. It uses a copy of the administrator's configuration,
+// in which the options listen-on, listen-on-v6 and pid-file are replaced. The server runs as the user that
+// named_options gives with -u, or else as named or bind, or as root if neither exists.
 func BIND(kill agents.Kill, asker agents.Asker) *agents.Agent {
 	n := named{kill, asker}
 	return serverAgent("named", n.verify, n.start, n.stop, n.status)
@@ -85,7 +84,7 @@ func (n named) verify(ctx context.Context, c *agents.Call) error {
 
 func (n named) start(ctx context.Context, c *agents.Call) error {
 	s := n.server(c)
-	if done, err := s.beginStart(ctx, c, startLimit); done {
+	if done, err := s.beginStart(ctx, c, startLimit); done { // It is already running, or cannot be started.
 		return err
 	}
 	ips, err := requireAddresses(c)
@@ -115,22 +114,29 @@ func (n named) start(ctx context.Context, c *agents.Call) error {
 		return "named: " + o.Summary() + "; its own messages are in the system log"
 	})
 	if err == nil {
-		want := make([]netip.AddrPort, len(ips))
-		for i, a := range ips {
-			want[i] = netip.AddrPortFrom(a, 0)
-		}
-		err = s.awaitListening(ctx, c, want)
-		if err == nil {
-			err = s.awaitReady(ctx, c, startLimit, nil)
-		}
-		if err != nil {
-			// A server that is not listening is useless, but its pid file would make it look healthy.
-			if e := s.stop(ctx, c, stopStep{agents.SIGTERM, namedWait}); e != nil {
-				c.Warnf("Stop named again: %v", e)
-			}
-		}
+		err = n.awaitServing(ctx, c, s, ips)
 	}
 	return finishStart(c, err)
+}
+
+// awaitServing waits until named listens on all addresses and answers. If it does not, it is stopped again: such a
+// server is useless, but its pid file would make it look healthy.
+func (named) awaitServing(ctx context.Context, c *agents.Call, s *server, ips []netip.Addr) error {
+	const anyPort = 0
+	want := make([]netip.AddrPort, len(ips))
+	for i, a := range ips {
+		want[i] = netip.AddrPortFrom(a, anyPort)
+	}
+	err := s.awaitListening(ctx, c, want)
+	if err == nil {
+		err = s.awaitReady(ctx, c, startLimit, nil)
+	}
+	if err != nil {
+		if stopErr := s.stop(ctx, c, stopStep{agents.SIGTERM, namedWait}); stopErr != nil {
+			c.Warnf("Stop named again: %v", stopErr)
+		}
+	}
+	return err
 }
 
 // generate writes the configuration for root and the group of named's user alone: named
@@ -144,10 +150,11 @@ func (named) generate(ctx context.Context, c *agents.Call, to string, ips []neti
 	if err := generate(c, to, from, text, 0o640); err != nil {
 		return err
 	}
+	// The plus sign makes chgrp take the number as an ID, and never as a name.
 	return c.ExecChecked(ctx, agents.QueryLimit, "chgrp", "--", fmt.Sprintf("+%d", gid), c.Env.FS.Path(to))
 }
 
-// user is the user that named runs as; the options get one if they have none.
+// user returns the options for named and the user that it runs as. It adds -u to words if it has chosen that user.
 func (n named) user(ctx context.Context, c *agents.Call, words []string) ([]string, nss.User, error) {
 	if name, ok := optionValue(words, "-u"); ok {
 		u, err := c.User(ctx, name)
@@ -157,7 +164,8 @@ func (n named) user(ctx context.Context, c *agents.Call, words []string) ([]stri
 		}
 		return words, u, err
 	}
-	var unknown error // named must not run as root only because a directory is down.
+	// A look-up without an answer fails the start: named must not run as root only because LDAP, say, is down.
+	var unknown error
 	for _, name := range []string{"named", "bind"} {
 		u, err := c.User(ctx, name)
 		if err == nil {

@@ -20,7 +20,8 @@ const maxNamedNesting = 16
 // namedToken is a piece of named.conf: a word, a quoted string, one of "{", "}"
 // and ";", or blanks and comments.
 type namedToken struct {
-	text  string
+	text string
+	// space says that it is a blank or a comment.
 	space bool
 }
 
@@ -43,14 +44,14 @@ func namedTokens(text string) ([]namedToken, error) {
 			if j < 0 {
 				return nil, fmt.Errorf("a comment is not closed")
 			}
-			i, space = i+j+4, true
+			i, space = i+len("/*")+j+len("*/"), true
 		case ch == '"':
 			for i++; i < len(text) && text[i] != '"'; i++ {
 				if text[i] == '\\' {
 					i++
 				}
 			}
-			i++
+			i++ // This passes the closing quote, or goes beyond the text if there is none.
 			if i > len(text) {
 				return nil, fmt.Errorf("a string is not closed")
 			}
@@ -80,14 +81,14 @@ func wordEnd(text string, i int) int {
 type statement struct {
 	words       []string
 	from, to    int // tokens[from:to]
-	open, close int // tokens of its first braces, or 0
+	open, close int // the indexes of its first "{" and of the matching "}", or 0
 }
 
 // statements splits tokens[from:to] at the semicolons outside of braces.
 func statements(tokens []namedToken, from, to int) ([]statement, error) {
 	var out []statement
 	depth := 0
-	s := statement{from: -1}
+	s := statement{from: -1} // from is -1 until the statement has its first token.
 	for i := from; i < to; i++ {
 		t := tokens[i]
 		if t.space {
@@ -136,8 +137,8 @@ func joinTokens(t []namedToken) string {
 	return b.String()
 }
 
-// namedConf is the given configuration with the resource's addresses and pid
-// file in its options. Included files that hold the options are taken in.
+// namedConf returns the configuration in file with the resource's addresses and pid file in its options. If an
+// included file has the options, its rewritten text replaces the include statement.
 func namedConf(c *agents.Call, file string, ips []netip.Addr, pid string) (string, error) {
 	body, found, err := namedFile(c, file, ips, pid, 0)
 	if err != nil {
@@ -256,7 +257,7 @@ func rewriteOptions(
 	tokens []namedToken, s statement, inner []statement, ips []netip.Addr, pid, sources string,
 ) string {
 	var b strings.Builder
-	last := s.open + 1
+	last := s.open + 1 // The tokens before this index have been copied to b, or dropped.
 	var ports []string
 	for _, o := range inner {
 		name := ""
@@ -271,8 +272,9 @@ func rewriteOptions(
 		if !replaced {
 			continue
 		}
-		if p := strings.TrimPrefix(strings.Join(o.words, " "), name); listen && !slices.Contains(ports, p) {
-			ports = append(ports, p)
+		port := strings.TrimPrefix(strings.Join(o.words, " "), name) // Such as " port 5353", which must be kept.
+		if listen && !slices.Contains(ports, port) {
+			ports = append(ports, port)
 		}
 		b.WriteString(joinTokens(tokens[last:o.from]))
 		last = o.to
@@ -282,6 +284,7 @@ func rewriteOptions(
 	return b.String()
 }
 
+// includesOneFile reports whether s is an include statement without wildcards.
 func (s statement) includesOneFile() bool {
 	return len(s.words) == 2 && s.words[0] == "include" && !strings.ContainsAny(s.words[1], "*?[")
 }

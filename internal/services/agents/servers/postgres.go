@@ -22,12 +22,14 @@ const (
 	postgresAbort = 10 * time.Second
 	// postgresSockets is where the packages of Debian and Red Hat keep the server's sockets.
 	postgresSockets = "/var/run/postgresql"
-	// maxLockFile is the longest postmaster.pid that is read, in bytes: it has two paths.
+	// maxLockFile is the longest postmaster.pid that is read, in bytes. It leaves room for the two paths in the file.
 	maxLockFile = 4096
+	// maxVersionFile is the longest PG_VERSION that is read, in bytes.
+	maxVersionFile = 64
 )
 
-// The lines of postmaster.pid and of a socket's lock file, from 0 (PostgreSQL
-// documentation, "Database File Layout").
+// These are the indexes of the lines of postmaster.pid and of a socket's lock file (PostgreSQL documentation,
+// "Database File Layout").
 const (
 	lockPID = iota
 	lockData
@@ -72,8 +74,8 @@ func lockFile(c *agents.Call, file string) (lines [lockState + 1]string) {
 	return lines
 }
 
-// checkPostgresState spares the server's log a line for each question during a recovery.
-// Before version 10, postmaster.pid has no state.
+// checkPostgresState fails while postmaster.pid says that the server is not ready. The readiness check then need not
+// connect, which would add a line to the server's log each time. Before version 10, postmaster.pid has no state.
 func checkPostgresState(c *agents.Call, pid int) error {
 	switch state := strings.TrimSpace(lockFile(c, agents.ProcFile(pid, "cwd/postmaster.pid"))[lockState]); state {
 	case "starting", "standby", "stopping":
@@ -82,8 +84,8 @@ func checkPostgresState(c *agents.Call, pid int) error {
 	return nil
 }
 
-// checkPostgresReply looks for the error cannot_connect_now. Any other one is about the
-// user of the question (PostgreSQL documentation, "Error Codes").
+// checkPostgresReply fails if the answer is an ErrorResponse ("E") whose code field ("C") is 57P03, cannot_connect_now
+// (PostgreSQL documentation, "Error Codes"). Any other error is about the user that the check names, and passes.
 func checkPostgresReply(answer string) error {
 	if strings.HasPrefix(answer, "E") && strings.Contains(answer, "C57P03\x00") {
 		return errors.New("it is not accepting connections yet")
@@ -91,10 +93,9 @@ func checkPostgresReply(answer string) error {
 	return nil
 }
 
-// processesInData lists the server's processes that work in the data folder. Each child
-// of postmaster leads a process group of its own, and outlives a postmaster that
-// was killed until it looks for it: on a shared disk it would write beside the
-// server that was started elsewhere.
+// processesInData lists the server's processes whose working directory is the data folder. Each child of postmaster
+// leads a process group of its own, and keeps running until it notices that postmaster was killed. On a shared disk,
+// such a child would write at the same time as the server that was started elsewhere.
 func (p postgres) processesInData(c *agents.Call, s *server, dir string) []int {
 	data, err := c.Env.FS.Stat(dir)
 	if dir == "" || err != nil {
@@ -110,17 +111,18 @@ func (p postgres) processesInData(c *agents.Call, s *server, dir string) []int {
 }
 
 // removeStaleLocks removes the lock files of a server that has died, on this node or on another one.
-// PostgreSQL does not start if one is empty, or if its number is that of any process of
-// its user. No server of this node works in the folder: prepare has seen to that.
+// PostgreSQL does not start if one is empty, or if the PID in it is that of any process of its user. The caller must
+// have run beginStart, which ends all processes of this node that an earlier start has left in the folder.
 func (p postgres) removeStaleLocks(c *agents.Call, data string) error {
 	if err := c.Shortage(); err != nil {
-		return err // prepare may have missed a process
+		return err // This node was short of memory or the like, so beginStart may have missed a process.
 	}
 	files := []string{path.Join(data, "postmaster.pid")}
 	dead := lockFile(c, files[0])
 	if port, err := strconv.Atoi(dead[lockPort]); err == nil {
 		socket := path.Join("/", dead[lockSockets], fmt.Sprintf(".s.PGSQL.%d.lock", port))
-		if l := lockFile(c, socket); l[lockPID] == dead[lockPID] && l[lockData] == dead[lockData] {
+		holder := lockFile(c, socket) // Another server may have taken the port since.
+		if holder[lockPID] == dead[lockPID] && holder[lockData] == dead[lockData] {
 			files = []string{socket, files[0]}
 		}
 	}
@@ -151,7 +153,7 @@ func (p postgres) verify(ctx context.Context, c *agents.Call) error {
 }
 
 // settings checks the parameters and finds the program.
-func (p postgres) settings(c *agents.Call, at postgresLayout) (set settings, err error) {
+func (p postgres) settings(c *agents.Call, layout postgresLayout) (set settings, err error) {
 	if _, err = agents.OptionWords(c, "postmaster_options"); err != nil {
 		return set, err
 	}
@@ -161,25 +163,26 @@ func (p postgres) settings(c *agents.Call, at postgresLayout) (set settings, err
 	if _, err := shutdownWaitOf(c, shutdownWait); err != nil {
 		return set, err
 	}
-	if err := requireServerConf(c, at.config); err != nil {
+	if err := requireServerConf(c, layout.config); err != nil {
 		return set, err
 	}
-	set.options = at.options
-	set.program, err = p.program(c, at.data)
+	set.options = layout.options
+	set.program, err = p.program(c, layout.data)
 	return set, err
 }
 
-// program is that of the version that the database was made with where several are
-// installed side by side, or else /usr/bin/postmaster or postgres.
+// program finds the server's program. It prefers the version in the database's PG_VERSION, because several versions
+// may be installed side by side. That file being unreadable is an error only if no program is found.
 func (p postgres) program(c *agents.Call, data string) (string, error) {
 	choices := []string{"/usr/bin/postmaster", "/usr/bin/postgres"}
-	text, err := agents.ReadLimited(c, path.Join(data, "PG_VERSION"), 64)
+	text, err := agents.ReadLimited(c, path.Join(data, "PG_VERSION"), maxVersionFile)
 	if v := strings.TrimSpace(string(text)); strings.Trim(v, "0123456789.") == "" && v != "" {
 		choices = append([]string{"/usr/lib/postgresql/" + v + "/bin/postgres", "/usr/pgsql-" + v + "/bin/postgres",
 			"/usr/lib/postgresql" + v + "/bin/postgres"}, choices...)
 	}
-	if p := firstFile(c, choices); p != "" {
-		return p, nil
+	found := firstFile(c, choices)
+	if found != "" {
+		return found, nil
 	}
 	if err != nil { // the message names the folder, which may be on a disk that another node has
 		return "", agents.Fail(agents.NotInstalled, "no database for %s: %w", c.Instance(), err)
@@ -189,8 +192,8 @@ func (p postgres) program(c *agents.Call, data string) (string, error) {
 }
 
 func (p postgres) start(ctx context.Context, c *agents.Call) error {
-	s, at := p.server(c), findPostgres(c)
-	set, err := p.settings(c, at)
+	s, layout := p.server(c), findPostgres(c)
+	set, err := p.settings(c, layout)
 	if err != nil {
 		return err
 	}
@@ -201,8 +204,9 @@ func (p postgres) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	to, user := generatedFile(c, agents.CacheRoot, "postgresql.conf"), c.Param("postmaster_user")
-	if err := generate(c, to, at.config, postgresConf(c, at.config, ips, s.pidFile), 0o644); err != nil {
+	generated, user := generatedFile(c, agents.CacheRoot, "postgresql.conf"), c.Param("postmaster_user")
+	text := postgresConf(c, layout.config, ips, s.pidFile)
+	if err := generate(c, generated, layout.config, text, 0o644); err != nil {
 		return err
 	}
 	if err := chownFolder(ctx, c, path.Dir(s.pidFile), user); err != nil {
@@ -216,22 +220,22 @@ func (p postgres) start(ctx context.Context, c *agents.Call) error {
 	}
 	logs := path.Dir(agents.OutputFile(c.Type, c.Name))
 	c.Warn(c.Env.FS.MkdirAll(logs, 0o755))
-	agents.LabelLike(ctx, c, at.config, to)
+	agents.LabelLike(ctx, c, layout.config, generated)
 	agents.LabelLike(ctx, c, postgresSockets, path.Dir(s.pidFile))
 	agents.LabelLike(ctx, c, "/var/log/postgresql", logs)
 	// The server's user chooses the folders of the lock files, so root must not remove anything there.
-	if err := agents.AsServerUser(c, func() error { return p.removeStaleLocks(c, at.data) }); err != nil {
+	if err := agents.AsServerUser(c, func() error { return p.removeStaleLocks(c, layout.data) }); err != nil {
 		return err
 	}
 	// runuser starts the program itself; su would put a shell in between.
-	args := append([]string{"runuser", "-u", user, "--", set.program, "-c", "config_file=" + c.Env.FS.Path(to)},
+	args := append([]string{"runuser", "-u", user, "--", set.program, "-c", "config_file=" + c.Env.FS.Path(generated)},
 		set.options...)
-	_, gone, log, err := agents.StartInBackground(ctx, c, platform.Cmd{
+	_, exited, log, err := agents.StartInBackground(ctx, c, platform.Cmd{
 		Path: "runuser", Args: args, Dir: c.Env.FS.Path("/"),
 		Env: append(agents.BaseEnviron(), "PGSYSCONFDIR=/etc/postgresql-common"),
 	})
 	if err == nil {
-		err = s.awaitReady(ctx, c, set.startup, gone)
+		err = s.awaitReady(ctx, c, set.startup, exited)
 	}
 	if err != nil {
 		err = fmt.Errorf("%w; last line of %s: %s", err, log, agents.LastLogged(c, log))

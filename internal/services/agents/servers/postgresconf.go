@@ -29,14 +29,17 @@ type postgresLayout struct {
 	options []string
 }
 
-// findPostgres finds the files as the server does (PostgreSQL documentation, "File
-// Locations"). A parameter whose default does not fit this machine follows the other one.
+// findPostgres finds the files as the server does (PostgreSQL documentation, "File Locations"). The defaults of the
+// parameters config_file and postmaster_options are Red Hat's paths. If such a default does not exist on this machine,
+// the path is derived from the other parameter, or from Debian's layout.
 func findPostgres(c *agents.Call) (at postgresLayout) {
-	at.options, _ = agents.OptionWords(c, "postmaster_options") // a start checks them, and a stop goes on
+	// Options that cannot be split count as none. A start reports that error, and a stop must work despite it.
+	at.options, _ = agents.OptionWords(c, "postmaster_options")
 	dir, _ := optionValue(at.options, "-D")
 	if c.IsDefault("postmaster_options") && !c.MayExist(dir) {
 		at.options, dir = nil, ""
 	}
+	// pathParam uses its further arguments only if config_file has its default, and that file is missing.
 	if dir != "" {
 		at.config = pathParam(c, "config_file", configOf(c, dir))
 	} else {
@@ -69,8 +72,9 @@ func configOf(c *agents.Call, dir string) string {
 	return own
 }
 
-// onlyCluster lists the configuration of Debian's cluster, if there is exactly one. With
-// Red Hat's folder on the machine, the database may be on a disk that is not mounted.
+// onlyCluster returns the configuration of Debian's cluster if there is exactly one, and otherwise nil. It also
+// returns nil if Red Hat's folder exists, because the database that is meant may be on a disk that is not mounted
+// there yet.
 func onlyCluster(c *agents.Call) []string {
 	if found := clusterConfigs(c); len(found) == 1 && !c.Exists("/var/lib/pgsql") {
 		return found
@@ -80,7 +84,7 @@ func onlyCluster(c *agents.Call) []string {
 
 // clusterConfigs lists the configurations of Debian's clusters.
 func clusterConfigs(c *agents.Call) (found []string) {
-	versions, _ := c.Env.FS.ReadDir(debianClusters) // none on other systems
+	versions, _ := c.Env.FS.ReadDir(debianClusters) // Other systems lack this folder.
 	for _, v := range versions {
 		names, _ := c.Env.FS.ReadDir(path.Join(debianClusters, v.Name()))
 		for _, n := range names {
@@ -90,7 +94,7 @@ func clusterConfigs(c *agents.Call) (found []string) {
 	return found
 }
 
-// postgresSetting matches a line "name = 'value'". The sign is optional, and so are the quotes for one word.
+// postgresSetting matches a line "name = 'value'". The equals sign is optional, and so are the quotes for one word.
 // pg_hba.conf has double quotes around the files that it includes.
 var postgresSetting = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^\s*(\w+)\s*=?\s*(?:'((?:[^'\\]|''|\\.)*)'|"([^"]*)"|([^\s#']+))`)
@@ -133,10 +137,11 @@ func (r *postgresReader) read(file string, nesting int) {
 		return
 	}
 	r.onFile(file)
-	text, _ := agents.ReadLimited(r.c, file, agents.MaxConfigSize) // the server says what is wrong with it
+	text, _ := agents.ReadLimited(r.c, file, agents.MaxConfigSize) // An unreadable file counts as empty.
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
-		if line == "" || line[0] == '#' { // Most lines are comments, and a promotion waits for this.
+		// Most lines are comments. Skipping the regexp for them saves time during a promotion.
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		m := postgresSetting().FindStringSubmatch(line)
@@ -144,19 +149,20 @@ func (r *postgresReader) read(file string, nesting int) {
 			continue
 		}
 		value := postgresUnquoter().Replace(m[2]) + m[3] + m[4] // Only one of the three forms has matched.
-		name := value
-		if !path.IsAbs(name) {
-			name = path.Join(path.Dir(file), name)
+		// This path is used only if the line turns out to be an include.
+		included := value
+		if !path.IsAbs(included) {
+			included = path.Join(path.Dir(file), included)
 		}
 		switch setting := strings.ToLower(m[1]); setting {
 		case "include", "include_if_exists":
-			r.read(name, nesting-1)
+			r.read(included, nesting-1)
 		case "include_dir":
-			r.onFile(name)
-			entries, _ := r.c.Env.FS.ReadDir(name)
+			r.onFile(included)
+			entries, _ := r.c.Env.FS.ReadDir(included)
 			for _, e := range entries {
 				if strings.HasSuffix(e.Name(), ".conf") && e.Name()[0] != '.' {
-					r.read(path.Join(name, e.Name()), nesting-1)
+					r.read(path.Join(included, e.Name()), nesting-1)
 				}
 			}
 		default:

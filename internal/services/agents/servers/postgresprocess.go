@@ -6,8 +6,12 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 )
 
-// PostgresProcesses finds the processes of one PostgreSQL server, for the agent in package postgres. Those that work
-// in the data folder count, whoever has started them.
+// PostgresProcesses finds the processes of one PostgreSQL server, for the agent in package postgres. It offers three
+// sets, each of which contains the one before:
+//
+//   - InData has the processes of PostgreSQL whose working directory is the data folder, whoever has started them.
+//   - All adds the processes of PostgreSQL in the control group of the resource.
+//   - Members adds the other programs in that control group.
 type PostgresProcesses struct {
 	c    *agents.Call
 	s    *server
@@ -29,21 +33,25 @@ func (p PostgresProcesses) Postmaster() int {
 	return 0
 }
 
-// Main returns the process from which the others of All descend, or 0.
+// Main returns the process from which the others of All descend, or 0. Unlike Postmaster, it needs no pid file.
 func (p PostgresProcesses) Main() int { return p.s.findMain(p.c) }
 
 // InData returns the processes of PostgreSQL that work in the data folder.
 func (p PostgresProcesses) InData() []int { return p.s.extraProcesses(p.c) }
 
 // All returns InData, and the processes of PostgreSQL in the control group of the resource, sorted.
-func (p PostgresProcesses) All() []int { return p.s.leftovers(p.c, 0) }
+func (p PostgresProcesses) All() []int {
+	const noProcessGroup = 0
+	return p.s.leftovers(p.c, noProcessGroup)
+}
 
 // Members returns All, and everything else that the resource has started, sorted.
 func (p PostgresProcesses) Members() []int {
 	return slices.Compact(slices.Sorted(slices.Values(append(p.InData(), p.c.ResourceProcesses()...))))
 }
 
-// RemoveStaleLocks removes the lock files of a server that has died. None may be working in the data folder.
+// RemoveStaleLocks removes the lock files of a server that has died. The caller must have made sure that InData is
+// empty.
 func (p PostgresProcesses) RemoveStaleLocks() error { return postgres{}.removeStaleLocks(p.c, p.data) }
 
 // PostgresConfig returns the postgresql.conf in a data folder, or else that of Debian's cluster with its data there.

@@ -17,9 +17,9 @@ import (
 )
 
 const (
-	// databaseStartup is startup_wait when it is not given: the default of the metadata. Our choice.
+	// databaseStartup is the default of the parameter startup_wait, as the agents' metadata states it. Our choice.
 	databaseStartup = 5 * time.Minute
-	// recoveryLimit is the time limit for the start of a server that stays busy. Our choice: half of LongLimit.
+	// recoveryLimit is the time limit for the start of a server that stays busy. Our choice: half of agents.LongLimit.
 	recoveryLimit = time.Hour
 	// answerLimit is the time limit for one answer. Our choice.
 	answerLimit = 10 * time.Second
@@ -57,8 +57,8 @@ type readinessCheck struct {
 	checkReply func(answer string) error
 }
 
-// startupWait is startup_wait. 0 stands for the default: a start that does not wait
-// could not know its result.
+// startupWait returns the parameter startup_wait. The value 0 also means the default, because a start that does not
+// wait could not know its result.
 func startupWait(c *agents.Call) (time.Duration, error) {
 	d, err := c.Seconds("startup_wait", databaseStartup)
 	return cmp.Or(d, databaseStartup), err
@@ -83,10 +83,10 @@ func (s *server) checkAnswers(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	for _, at := range endpoints(c, pid, s.readiness.preferUnix) {
-		one, cancel := platform.WithLimit(ctx, answerLimit)
-		answer, failure := s.readiness.Ask(one, at.network, at.address, s.readiness.request)
+		limited, cancel := platform.WithLimit(ctx, answerLimit)
+		answer, failure := s.readiness.Ask(limited, at.network, at.address, s.readiness.request)
 		if failure != nil && s.readiness.fallback != "" {
-			answer, failure = s.readiness.Ask(one, at.network, at.address, s.readiness.fallback)
+			answer, failure = s.readiness.Ask(limited, at.network, at.address, s.readiness.fallback)
 		}
 		cancel()
 		switch {
@@ -135,18 +135,19 @@ func (s *server) awaitReady(ctx context.Context, c *agents.Call, limit time.Dura
 	}
 	// If we interrupted a crash recovery, it would start again on the next node and be interrupted there too. So the
 	// limit applies only to a server that was idle during the second half of it.
-	most, half := max(limit, recoveryLimit), max(limit/2, time.Second)
-	if c.Dialect == agents.OCF { // rgmanager's timeout is only a hint
-		most = c.Budget(most)
+	longestWait, roundLength := max(limit, recoveryLimit), max(limit/2, time.Second)
+	if c.Dialect == agents.OCF { // Pacemaker kills an agent at its timeout, so the wait must end before that.
+		longestWait = c.Budget(longestWait)
 	}
-	round := func() bool { return c.Poll(ctx, agents.PollInterval, min(half, most-waited()), over) }
+	// round polls for one round, and reports whether the wait has ended.
+	round := func() bool { return c.Poll(ctx, agents.PollInterval, min(roundLength, longestWait-waited()), over) }
 	if round() {
 		return err
 	}
 	for before := s.workDone(c); !round(); {
 		now := s.workDone(c)
-		outOfTime := waited() >= most || ctx.Err() != nil
-		if outOfTime || !now.BusySince(before, half) {
+		outOfTime := waited() >= longestWait || ctx.Err() != nil
+		if outOfTime || !now.BusySince(before, roundLength) {
 			return fmt.Errorf("the server does not answer after %v: %w", phrase.Duration(waited()), err)
 		}
 		before = now
@@ -158,11 +159,11 @@ var errEnded = errors.New("the server exited before it answered")
 
 // workDone returns what the processes of the server have done so far.
 func (s *server) workDone(c *agents.Call) platform.Work {
-	main, _ := s.runningPID(c)
-	left := s.leftovers(c, main)
+	main, _ := s.runningPID(c) // It is 0 if there is none. The other processes still count then.
+	known := s.leftovers(c, main)
 	return c.Work(c.PIDs(func(pid int) bool {
-		mine, _ := c.OwnsProcess(pid)
-		if pid == main || slices.Contains(left, pid) {
+		mine, _ := c.OwnsProcess(pid) // It need not be certain, because nothing is killed.
+		if pid == main || slices.Contains(known, pid) {
 			return true
 		}
 		return mine && s.runsProgram(c, pid)

@@ -25,9 +25,8 @@ type samba struct {
 	asker agents.Asker
 }
 
-// daemons are the servers in the order of their start. Both are paired: the
-// agent logs once what happens to the pair. The names of their pid
-// files are those that they choose for a configuration named smb.conf.
+// daemons returns smbd and nmbd, in the order of their start. They are marked as paired, so that this agent logs one
+// start or stop for both. The pid files have the names that Samba chooses for a configuration called smb.conf.
 func (s samba) daemons(c *agents.Call) []*server {
 	dir := agents.RunRoot + "/samba/" + c.Instance()
 	return []*server{
@@ -83,8 +82,9 @@ func (s samba) start(ctx context.Context, c *agents.Call) error {
 	}
 	c.Infof("Starting Service %s", c.Instance())
 	for _, d := range want {
-		// One daemon runs without the other. That state needs a stop, so the start fails.
-		if d.checkExists(c) == nil {
+		// If one daemon runs without the other, the resource needs a stop first, so the start fails.
+		isRunning := d.checkExists(c) == nil
+		if isRunning {
 			c.Errorf("Checking Non-Existence of PID File %s [%s] > Failed - PID File Exists For %s",
 				d.pidFile, c.Instance(), c.Instance())
 			return agents.Quiet(agents.Generic)
@@ -109,13 +109,14 @@ func (s samba) start(ctx context.Context, c *agents.Call) error {
 // administrator's smb.conf.
 func (s samba) launch(ctx context.Context, c *agents.Call, want []*server, ips []netip.Addr, conf, text string) error {
 	for i, d := range want {
-		words, err := agents.OptionWords(c, d.programs[0]+"_options")
+		program := d.programs[0] // Each of the two daemons has only one name.
+		words, err := agents.OptionWords(c, program+"_options")
 		if err != nil {
 			return err
 		}
-		args := append([]string{d.programs[0], "-D", "-s", c.Env.FS.Path(conf)}, words...)
-		err = d.launch(ctx, c, platform.Cmd{Path: args[0], Args: args}, func(o agents.Output) string {
-			return args[0] + ": " + o.Summary()
+		args := append([]string{program, "-D", "-s", c.Env.FS.Path(conf)}, words...)
+		err = d.launch(ctx, c, platform.Cmd{Path: program, Args: args}, func(o agents.Output) string {
+			return program + ": " + o.Summary()
 		})
 		if err == nil && i == 0 { // Only smbd, the first one, listens for TCP connections.
 			err = s.awaitListening(ctx, c, d, ips, text)
@@ -125,9 +126,9 @@ func (s samba) launch(ctx context.Context, c *agents.Call, want []*server, ips [
 		}
 		err = finishStart(c, err)
 		// Otherwise the daemon that has started would keep running without the other one.
-		for _, d := range want[:i+1] {
-			if err := d.stop(ctx, c, stopStep{agents.SIGTERM, shutdownWait}); err != nil {
-				c.Warnf("Stop %s again: %v", d.programs[0], err)
+		for _, launched := range want[:i+1] {
+			if err := launched.stop(ctx, c, stopStep{agents.SIGTERM, shutdownWait}); err != nil {
+				c.Warnf("Stop %s again: %v", launched.programs[0], err)
 			}
 		}
 		return err
@@ -161,8 +162,8 @@ func (s samba) stop(ctx context.Context, c *agents.Call) error {
 	return nil
 }
 
-// awaitListening waits until smbd has its ports on all addresses, and answers: it goes on
-// with a message in its log when another program has one.
+// awaitListening waits until smbd has its ports on all addresses, and answers. That has to be checked, because smbd
+// only logs a message and keeps running if another program has one of its ports.
 func (s samba) awaitListening(ctx context.Context, c *agents.Call, d *server, ips []netip.Addr, text string) error {
 	list := sambaGlobal(text, "smbports", "445 139") // the default of smb.conf(5)
 	ports := strings.FieldsFunc(list, func(r rune) bool { return r == ' ' || r == ',' || r == '\t' })
@@ -190,6 +191,7 @@ func (s samba) status(ctx context.Context, c *agents.Call) error {
 		}
 		return err
 	}
+	// The generated file tells whether nmbd was started. If it cannot be read, nmbd is expected to run.
 	if text, err := readServerConf(c, generatedFile(c, agents.ConfRoot, "smb.conf")); err == nil && noNetBIOS(text) {
 		return nil
 	}
@@ -200,8 +202,8 @@ func (s samba) status(ctx context.Context, c *agents.Call) error {
 	return nil
 }
 
-// sambaParam is the name of a line "name = value" as Samba compares it: in
-// lower case and without blanks (smb.conf(5)); "" for other lines.
+// sambaParam splits a line "name = value". It returns the name as Samba compares it: in lower case and without blanks
+// (smb.conf(5)). For any other line, both results are "".
 func sambaParam(line string) (name, value string) {
 	k, v, ok := strings.Cut(line, "=")
 	isComment := strings.HasPrefix(strings.TrimSpace(line), "#") || strings.HasPrefix(strings.TrimSpace(line), ";")

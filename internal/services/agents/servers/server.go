@@ -3,7 +3,8 @@
 // run one of the server's programs, and must not belong to another resource. Leftovers are processes of the server
 // that outlive its main process; both a start and a stop end them.
 //
-// The log messages in title case are those of rgmanager's shell agents.
+// The log messages in title case are those of rgmanager's shell agents. agents.Quiet is the error for a failure that
+// has been logged already.
 
 package servers
 
@@ -115,24 +116,26 @@ func (s *server) readPID(c *agents.Call) (pid int, state pidState) {
 	return pid, pidAlive
 }
 
-// isServer reports whether a process really is the server, no matter who wrote its number into the pid file.
+// isServer reports whether a process really is the server, no matter who wrote its number into the pid file. The
+// control group or the environment of a process shows which resource it belongs to. If neither does, as for a server
+// that was started by hand, its program alone decides.
 func (s *server) isServer(c *agents.Call, pid int) bool {
-	program := s.runsProgram(c, pid)
-	mine, sure := c.OwnsProcess(pid)
-	if mine {
-		return program || s.wrapped
+	rightProgram := s.runsProgram(c, pid)
+	ours, ownerKnown := c.OwnsProcess(pid)
+	if ours {
+		return rightProgram || s.wrapped
 	}
-	return program && !sure
+	return rightProgram && !ownerKnown
 }
 
-// runsProgram reports whether a process runs one of the server's programs.
+// runsProgram reports whether a process runs one of the server's programs, even if an update has replaced the file.
 func (s *server) runsProgram(c *agents.Call, pid int) bool {
 	exe, err := c.Env.FS.Readlink(agents.ProcFile(pid, "exe"))
 	return err == nil && slices.Contains(s.programs, path.Base(strings.TrimSuffix(exe, " (deleted)")))
 }
 
-// leftovers lists processes of the server whose main process has ended: those of its
-// programs that belong to the resource or are in its process group, and its own.
+// leftovers lists the processes that run one of the server's programs, and either belong to the resource or are in the
+// process group of leader. It adds extraProcesses. leader is the number from the pid file, or 0 if there is none.
 func (s *server) leftovers(c *agents.Call, leader int) []int {
 	out := s.processGroup(c, leader)
 	for _, pid := range c.ResourceProcesses() {
@@ -148,15 +151,15 @@ func (s *server) leftovers(c *agents.Call, leader int) []int {
 }
 
 // processGroup lists the processes of a process group that run one of the server's
-// programs, but for the leader. Those of another resource are none.
+// programs. It leaves out the leader, and the processes of other resources.
 func (s *server) processGroup(c *agents.Call, leader int) []int {
 	return slices.DeleteFunc(processGroupMembers(c, leader), func(pid int) bool {
 		return pid == leader || !s.isServer(c, pid)
 	})
 }
 
-// findMain is the process that the others of the server come from, by the control
-// group: for a server whose pid file does not tell. 0 is none.
+// findMain returns the main process of a server whose pid file does not name it, or 0. That is the only process of the
+// server, or else the one that has a child among them but no parent.
 func (s *server) findMain(c *agents.Call) int {
 	left := s.leftovers(c, 0)
 	if len(left) == 1 {
@@ -176,18 +179,19 @@ func (s *server) findMain(c *agents.Call) int {
 
 // processGroupMembers lists the processes of a process group that are alive.
 func processGroupMembers(c *agents.Call, group int) []int {
-	if group < 2 {
+	if group < 2 { // 0 stands for no pid file, and 1 is the group of init.
 		return nil
 	}
 	return c.PIDs(func(pid int) bool {
-		f := platform.StatFields(c.ReadText(agents.ProcFile(pid, "stat")))
-		inGroup := len(f) > 2 && f[2] == strconv.Itoa(group)
+		const groupField = 2 // It follows the state and the parent.
+		fields := platform.StatFields(c.ReadText(agents.ProcFile(pid, "stat")))
+		inGroup := len(fields) > groupField && fields[groupField] == strconv.Itoa(group)
 		return inGroup && agents.Alive(c, pid)
 	})
 }
 
-// monitor is status without the configuration: the pid file and its process. It
-// looks at the run-time folder and at the kernel's tables alone, which cannot block.
+// monitor checks that the pid file names the server, and that this process is not stopped or frozen. It reads only the
+// run-time folder and the kernel's tables, and not the server's configuration, so it cannot block.
 func (s *server) monitor(ctx context.Context, c *agents.Call) error {
 	if err := s.checkExists(c); err != nil {
 		return err
@@ -268,7 +272,11 @@ func (s *server) launch(ctx context.Context, c *agents.Call, cmd platform.Cmd, w
 	if !o.OK() {
 		return errors.New(why(o))
 	}
-	c.Poll(ctx, agents.PollInterval, cmd.Limit, func() bool { _, err = s.runningPID(c); return err == nil })
+	// The poll leaves the result of its last look in err.
+	c.Poll(ctx, agents.PollInterval, cmd.Limit, func() bool {
+		_, err = s.runningPID(c)
+		return err == nil
+	})
 	if err != nil {
 		return fmt.Errorf("%w after %v", err, phrase.Duration(cmd.Limit))
 	}
@@ -291,21 +299,20 @@ type stopStep struct {
 	wait   time.Duration
 }
 
-// stop stops the server: the signals in turn, until the process has ended. What
-// was started by a main process that is gone is ended as well.
+// stop sends the signals of steps in turn until the main process has ended, and then ends its leftovers.
 func (s *server) stop(ctx context.Context, c *agents.Call, steps ...stopStep) error {
 	inst := c.Instance()
 	if !s.paired {
 		c.Infof("Stopping Service %s", inst)
 	}
-	pid, main := s.processToStop(c)
-	if c.SuspensionReason([]int{main}) != "" {
+	recorded, main := s.processToStop(c)
+	if c.SuspensionReason([]int{main}) != "" { // A process that is stopped or frozen could not obey a signal.
 		c.Resume(s.kill, append(s.leftovers(c, main), main)...)
 	}
 	if err := s.escalate(ctx, c, main, steps); err != nil {
 		return err
 	}
-	if agents.Alive(c, main) || !s.endRemainder(ctx, c, pid) {
+	if agents.Alive(c, main) || !s.endRemainder(ctx, c, recorded) {
 		c.Errorf("Stopping Service %s > Failed - Timeout Error", inst)
 		return agents.Quiet(agents.Generic)
 	}
@@ -329,7 +336,8 @@ func (s *server) endRemainder(ctx context.Context, c *agents.Call, leader int) b
 	return s.paired || c.EndLeftovers(ctx, s.kill, agents.SignalWait)
 }
 
-// processToStop returns the number in the pid file, and the main process or 0.
+// processToStop returns the number in the pid file, and the main process. Either may be 0. They differ if the file is
+// missing or stale. Even a stale number may still name the process group of leftovers.
 func (s *server) processToStop(c *agents.Call) (pid, main int) {
 	pid, state := s.readPID(c)
 	if state == pidNone {
@@ -343,9 +351,9 @@ func (s *server) processToStop(c *agents.Call) (pid, main int) {
 	case state == pidAlive:
 		return pid, pid
 	case pid != 0 && !agents.Alive(c, pid):
-		return pid, 0 // it has ended
+		return pid, 0 // The main process has ended.
 	}
-	return pid, s.findMain(c)
+	return pid, s.findMain(c) // The file names no process, or one that is not the server.
 }
 
 // escalate sends one signal after the other until the main process has ended.
@@ -359,12 +367,13 @@ func (s *server) escalate(ctx context.Context, c *agents.Call, main int, steps [
 			c.Errorf("Stopping Service %s > Failed: send signal %d to process %d: %v", inst, st.signal, main, err)
 			return agents.Quiet(agents.Generic)
 		}
-		again := c.Env.Clock.Now().Add(agents.SignalWait)
+		resendAt := c.Env.Clock.Now().Add(agents.SignalWait)
 		ended := c.Poll(ctx, agents.PollInterval, st.wait, func() bool {
-			if now := c.Env.Clock.Now(); st.signal == agents.SIGTERM && now.After(again) {
+			now := c.Env.Clock.Now()
+			if st.signal == agents.SIGTERM && now.After(resendAt) {
 				// A server that was just starting may have lost the first one.
 				_ = s.kill(main, st.signal) // What counts is whether it ends.
-				again = now.Add(agents.SignalWait)
+				resendAt = now.Add(agents.SignalWait)
 			}
 			return !agents.Alive(c, main)
 		})

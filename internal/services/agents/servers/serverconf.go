@@ -1,4 +1,9 @@
-// This file has what the servers share to generate their configuration with the addresses of their service.
+// This file has the helpers with which the agents of servers generate a configuration. An agent copies the
+// administrator's file, and makes the copy listen on the IP addresses of its service. The copy ends with a checksum,
+// so that one that was edited by hand is recognized and kept.
+//
+// The log messages in title case are those of rgmanager's shell agents. agents.Quiet is the error for a failure that
+// has been logged already.
 
 package servers
 
@@ -6,7 +11,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/fips140"
-	"crypto/sha1" // a mark of rgmanager's agents that tells an edited file, no protection
+	"crypto/sha1"
 	"fmt"
 	"io/fs"
 	"net/netip"
@@ -24,9 +29,9 @@ const (
 	sumMark = "# rgmanager-sha1 "
 )
 
-// serviceAddresses are the addresses of the service of a resource, without
-// prefix lengths, in the order of cluster.conf: its ip elements at any level,
-// written out or references.
+// serviceAddresses returns the addresses of all <ip> elements in a service, without prefix lengths, in the order of
+// cluster.conf. The name of an <ip> is its address, so a reference to a shared one needs no look-up. A service that is
+// not in the file has no addresses.
 func serviceAddresses(c *agents.Call, service string) ([]netip.Addr, error) {
 	doc, err := agents.ReadCluster(c)
 	if err != nil || doc.Root.Child("rm") == nil {
@@ -67,8 +72,8 @@ func joinAddresses(ips []netip.Addr, sep string) string {
 	return strings.Join(text, sep)
 }
 
-// findAddresses looks for the addresses of the resource's service and says so. Without
-// a service (Pacemaker) there are none and no error.
+// findAddresses returns the addresses of the resource's service, and logs the search. Under Pacemaker a resource has
+// no service, so there are none, which is not an error.
 func findAddresses(c *agents.Call) ([]netip.Addr, error) {
 	service := c.Param("service_name")
 	if service == "" {
@@ -84,7 +89,7 @@ func findAddresses(c *agents.Call) ([]netip.Addr, error) {
 	return found, nil
 }
 
-// requireAddresses is findAddresses for agents that need one.
+// requireAddresses is like findAddresses, but fails if the resource is in a service without an address.
 func requireAddresses(c *agents.Call) ([]netip.Addr, error) {
 	found, err := findAddresses(c)
 	if err != nil || c.Param("service_name") == "" {
@@ -107,8 +112,8 @@ func readServerConf(c *agents.Call, name string) (string, error) {
 	return string(text), nil
 }
 
-// verifyError is how validate-all fails for something that is not there: a wrong
-// parameter to rgmanager, and to Pacemaker what is not installed on this node.
+// verifyError returns the error of validate-all for something that is missing. rgmanager expects the exit status for a
+// wrong parameter, and Pacemaker the one for software that is not installed on this node.
 func verifyError(c *agents.Call, format string, args ...any) error {
 	return agents.Fail(c.Dialect.Choose(agents.BadArguments, agents.NotInstalled),
 		"Verifying Configuration Of %s > Failed - %w",
@@ -146,7 +151,7 @@ func generatedHeader(c *agents.Call, file string) string {
 }
 
 // wasEdited reports whether a generated file was changed by hand: its last line is
-// not the sum of what stands before. A file that is missing or empty is not.
+// not the checksum of the text before it. An empty file does not count as edited.
 func wasEdited(text string) bool {
 	if strings.TrimSpace(text) == "" {
 		return false
@@ -159,15 +164,16 @@ func wasEdited(text string) bool {
 	return strings.TrimSpace(text[i+len(sumMark):]) != checksum(text[:i])
 }
 
+// checksum uses SHA-1, as rgmanager's agents did. It only detects edits and protects nothing, so it is allowed in FIPS
+// mode too.
 func checksum(text string) string {
 	var sum [sha1.Size]byte
-	fips140.WithoutEnforcement(func() { sum = sha1.Sum([]byte(text)) }) // see the import
+	fips140.WithoutEnforcement(func() { sum = sha1.Sum([]byte(text)) })
 	return fmt.Sprintf("%x", sum)
 }
 
-// generate writes the configuration for a resource, made from another one,
-// unless somebody has edited it. The file is replaced at once. mode is that of
-// the source, if it may hold passwords (see inheritedMode).
+// generate replaces file atomically with text and its checksum, unless somebody has edited that file. from names the
+// source of the text, for the log. If the source may hold passwords, mode should come from inheritedMode.
 func generate(c *agents.Call, file, from, text string, mode fs.FileMode) error {
 	c.Debugf("Checking: SHA1 checksum of config file %s", file)
 	old, err := agents.ReadLimited(c, file, agents.MaxConfigSize)

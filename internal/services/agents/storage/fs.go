@@ -9,6 +9,9 @@
 // the configured name may lead to another disk by then.
 //
 // A look into a file system can hang, so a status check does that in a child process (checkAccess).
+//
+// The caller of an agent is rgmanager, or Pacemaker if the dialect is agents.OCF. An error that satisfies
+// platform.Unknown, as one of platform.NoAnswer does, means that the agent could not find out. It is not a failure.
 
 package storage
 
@@ -33,7 +36,8 @@ import (
 	disks "github.com/haobox/haobox/platform/volume"
 )
 
-// checkInUse calls DeviceInUse, and waits for inUseLimit at most.
+// checkInUse asks the kernel whether a device is in use, and waits for inUseLimit at most. It returns false if the
+// machine cannot ask, or if the device is not a path.
 func checkInUse(m agents.Machine, c *agents.Call, device string) (bool, error) {
 	if m.DeviceInUse == nil || !strings.HasPrefix(device, "/") {
 		return false, nil
@@ -57,7 +61,7 @@ func checkInUse(m agents.Machine, c *agents.Call, device string) (bool, error) {
 	return a.inUse, nil
 }
 
-// These numbers are those of rgmanager's fs agents.
+// The first four numbers are those of the fs agents of Red Hat's rgmanager.
 const (
 	mountTries  = 3
 	mountPause  = 3 * time.Second
@@ -142,7 +146,8 @@ func (m mounter) agent() *agents.Agent {
 	}
 }
 
-// validateWithDisks calls validate. Before a service that works is stopped, it checks the disks too.
+// validateWithDisks calls validate. For the actions validate-all and restart, which come before a working service is
+// stopped, it also checks that the device names only one disk.
 func (m mounter) validateWithDisks(ctx context.Context, c *agents.Call) error {
 	if err := m.validate(c); err != nil {
 		return err
@@ -173,7 +178,7 @@ func (m mounter) validate(c *agents.Call) error {
 		return nil
 	}
 	d := c.Param("device")
-	if _, _, link := splitTag(d); link != "" || path.IsAbs(d) {
+	if _, _, link := splitTag(d); link != "" || path.IsAbs(d) { // Only a tag such as LABEL= or UUID= has a link.
 		return nil
 	}
 	if c.Param("fstype") == "tmpfs" && !strings.HasPrefix(d, "-") {
@@ -257,6 +262,7 @@ func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	place := m.mountPoint(c, mounts)
+	// If an earlier start has made this mount, the name of the device is not looked up again.
 	if x := agents.MountAt(mounts, place); x != nil && m.recordedDevice(c, mounts, x) != "" {
 		c.Debugf("%s already mounted on %s", x.Source, place)
 		return m.checkWritable(c, x)
@@ -420,6 +426,7 @@ func cutPassword(options string) (rest, password string) {
 
 // fsck checks a file system whose kind has no journal, or if it is asked for.
 func fsck(ctx context.Context, c *agents.Call, device, fstype string) error {
+	// Without fstype the kind is unknown, so it is checked too.
 	journaled := !slices.Contains([]string{"ext2", "minix", "vfat", "msdos", ""}, fstype)
 	wanted := !journaled || c.Bool("force_fsck")
 	if fstype == "tmpfs" || !wanted {
@@ -517,7 +524,7 @@ func (m mounter) release(ctx context.Context, c *agents.Call, n mountRecord) err
 		return err
 	}
 	// Only fs uses its device exclusively. For the other types, further mounts of the device do not belong to this
-	// resource.
+	// resource. Neither do those of a device that holds the root file system.
 	all := m.kind == "fs" && !m.mountedOn(c, mounts, n.device, "/")
 	if err := m.unmountAll(ctx, c, m.newUserFinder(c, n.device, n.point, all), n.point); err != nil {
 		return err
@@ -538,6 +545,7 @@ func (m mounter) release(ctx context.Context, c *agents.Call, n mountRecord) err
 
 // skipsStop reports whether a stop leaves the file system alone, and logs why.
 func (m mounter) skipsStop(c *agents.Call) bool {
+	// Under rgmanager, a clusterfs is unmounted only with force_unmount. Pacemaker expects every stop to unmount.
 	staysMounted := !c.Bool("force_unmount") && c.Dialect != agents.OCF
 	switch {
 	case m.kind == "clusterfs" && c.Others > 0:
@@ -561,7 +569,7 @@ func (m mounter) unmountAll(ctx context.Context, c *agents.Call, v userFinder, p
 	if err != nil || len(list) == 0 {
 		return err
 	}
-	last := list[len(list)-1].mount
+	last := list[len(list)-1].mount // Each mount comes after what depends on it, so the list ends with a mount.
 	m.prepareUnmount(ctx, c, last, point)
 	if m.kind == "fs" && c.Bool("force_unmount") {
 		// A file system that is frozen for a backup unmounts, but keeps its device.
@@ -579,7 +587,7 @@ func (m mounter) unmountAll(ctx context.Context, c *agents.Call, v userFinder, p
 		if err != nil || len(list) == 0 {
 			return err
 		}
-		command := stuck.command[0] + " " + stuck.command[len(stuck.command)-1]
+		command := stuck.command[0] + " " + stuck.command[len(stuck.command)-1] // The log omits the options.
 		c.Warnf("%s: %s", command, o.LastLine())
 		if try == umountTries {
 			logBlockers(c, list)
@@ -642,9 +650,9 @@ func (m mounter) removeBlockers(
 		logged[next.description] = true
 		o, err = next.remove(ctx, c, first)
 		switch {
-		case err != nil, !o.OK() && next.mount != nil:
+		case err != nil, !o.OK() && next.mount != nil: // A failed unmount ends this round.
 			return next, o, err
-		case !o.OK() && first: // the unmount will show whether it matters
+		case !o.OK() && first: // For other blockers, the later unmount shows whether the failure matters.
 			c.Warnf("%s: %s", next.command[0], o.LastLine())
 		}
 	}
@@ -724,6 +732,7 @@ func (m mounter) awaitRelease(ctx context.Context, c *agents.Call, v userFinder,
 	// The kernel may need a moment to release what was just unmounted, and signalled processes need longer to exit.
 	wait := releasePause
 	for try := 1; !c.Poll(ctx, 50*time.Millisecond, wait, free); try++ {
+		// With these, v also finds who has the device open, or uses it after a lazy unmount.
 		v.deviceNumber, v.deviceFile = deviceNumber(c, device), device
 		if !c.Bool("force_unmount") || try == umountTries {
 			return m.inUseError(c, v, device, point)
@@ -803,7 +812,7 @@ func (m mounter) killUsers(ctx context.Context, c *agents.Call, v userFinder, he
 	}
 	c.Warnf("Sending %s to processes on %s", word, point)
 	for _, u := range v.users(c) {
-		if u.PID == m.Parent || isSpared(c, u) {
+		if u.PID == m.Parent || isSpared(c, u) { // The agent's caller survives, and so does what the node needs.
 			continue
 		}
 		c.Warnf("%s to process %d (%s): %s %s", word, u.PID, u.Command, u.What, u.Path)
@@ -859,7 +868,7 @@ func (m mounter) checkAccessInChild(ctx context.Context, c *agents.Call, here *a
 		depth = min(depth, writeDepth-1) // checkWritable has seen that read-only is what the options ask for.
 	}
 	limit := accessLimit
-	if c.Dialect == agents.OCF || c.Enforced > 0 {
+	if c.Dialect == agents.OCF || c.Enforced > 0 { // The caller ends the action at a timeout of its own.
 		limit = c.Budget(accessLimit)
 	}
 	o, err := c.Run(ctx, platform.Cmd{Path: agents.SelfProgram, Args: []string{m.kind + ".sh", accessAction},
@@ -960,7 +969,7 @@ func (m mounter) checkAccess(_ context.Context, c *agents.Call) error {
 		return agents.Fail(writeFailed, "%w", err)
 	}
 	_, err = io.WriteString(f, host+"\n")
-	code := noSpace
+	code := noSpace // It stays only if all errors say that the disk is full.
 	faults := []error{err, f.Sync(), f.Close(), c.Env.FS.Remove(file)}
 	for _, err := range faults {
 		if err != nil && !platform.Full(err) {

@@ -1,6 +1,9 @@
 // This file finds the blockers of a file system: everything but processes that keeps the kernel from releasing it.
 // These are its own mounts, the mounts below them, and the overlays, loop devices, swap files and NFS exports that use
 // its files. Each blocker comes with the command that removes it.
+//
+// A userFinder stands for one file system: it selects the mounts of that, and finds the processes that use it. A
+// "copy" of a mount is its counterpart in another mount namespace, such as that of a container.
 
 package storage
 
@@ -25,8 +28,8 @@ type blocker struct {
 	mount *agents.Mount
 	// own says that the mount is the resource's, or covers that. A stop removes it even without force_unmount.
 	own bool
-	// users finds the processes that keep it, if they need not have a file below the
-	// mount point open.
+	// users finds the processes that keep an overlay or a loop device busy, which may have no file open below the
+	// mount point. It is nil for other blockers.
 	users *userFinder
 }
 
@@ -42,8 +45,9 @@ type blockerScan struct {
 	loops []backedLoop
 	// exports lists the folders that the NFS server exports.
 	exports []string
-	seen    map[*agents.Mount]bool
-	found   []blocker
+	// seen has the entries of table that addMount has begun to add.
+	seen  map[*agents.Mount]bool
+	found []blocker
 }
 
 // newBlockerScan reads the kernel's tables. The error is that of the mount table. The scan is usable even then, but
@@ -71,7 +75,7 @@ func newBlockerScan(m agents.Machine, c *agents.Call) (*blockerScan, error) {
 	return s, err
 }
 
-// blockers lists the mounts that v selects, the latest first, each after all that needs it.
+// blockers lists the mounts that v selects, the latest first. Each comes after the blockers that depend on it.
 func (v userFinder) blockers(c *agents.Call) ([]blocker, error) {
 	s, err := newBlockerScan(v.Machine, c)
 	for i := range slices.Backward(s.table) {
@@ -79,7 +83,8 @@ func (v userFinder) blockers(c *agents.Call) ([]blocker, error) {
 			s.addMount(x, "the mount on "+x.Point, nil)
 		}
 	}
-	// A mount is the resource's own if v selects it, or if it lies on top of such a mount, at the same place.
+	// A mount is the resource's own if v selects it, or if it lies on top of such a mount, at the same place. Only
+	// addMount makes blockers with "umount" here, and they all have a mount.
 	for i, b := range s.found {
 		s.found[i].own = b.command[0] == "umount" && slices.ContainsFunc(s.table, func(x agents.Mount) bool {
 			selfOrParent := x.ID == b.mount.ID || x.ID == b.mount.Parent
@@ -89,13 +94,13 @@ func (v userFinder) blockers(c *agents.Call) ([]blocker, error) {
 	return s.found, err
 }
 
-// addMount adds a mount, after all that needs it.
+// addMount adds the blockers that depend on a mount, and then the mount itself.
 func (s *blockerScan) addMount(x *agents.Mount, what string, users *userFinder) {
 	if s.seen[x] {
 		return
 	}
 	s.seen[x] = true
-	if x.Point != "/" { // all of the node needs that
+	if x.Point != "/" { // Everything on the node depends on the root, and must not be removed.
 		s.addMountsBelow(x)
 		s.addFilesOn(x)
 	}
@@ -120,13 +125,13 @@ func (s *blockerScan) addMountsBelow(x *agents.Mount) {
 			command := []string{"mount", agents.NoCanonicalize, "--make-slave", x.Point}
 			s.found = append(s.found,
 				blocker{description: "the shared mount on " + x.Point, command: command, mount: x})
-			shared = false
+			shared = false // Once is enough.
 		}
 		s.addMount(child, fmt.Sprintf("the mount of %s on %s", child.Source, child.Point), nil)
 	}
 }
 
-// addFilesOn adds what the kernel has made of files on a mount.
+// addFilesOn adds the overlays, swap files, loop devices and NFS exports that use files on a mount.
 func (s *blockerScan) addFilesOn(x *agents.Mount) {
 	on := func(file string) bool { return mountContaining(s.table, file) == x }
 	s.addOverlays(on)
@@ -166,7 +171,7 @@ func (s *blockerScan) addSwaps(on func(file string) bool) {
 // addLoop adds a loop device, after what uses it or its partitions.
 func (s *blockerScan) addLoop(device, file string) {
 	part := func(name string) bool { return name == device || strings.HasPrefix(name, device+"p") }
-	// Copies of a mount in other namespaces count only if they have outlived it.
+	// Copies of a mount in other namespaces count only if the device is no longer mounted in this one.
 	users := &userFinder{
 		Machine: s.Machine, includeCopies: true, deviceFile: device,
 		matches: func(o *agents.Mount, _ bool) bool { return part(o.Source) },
@@ -193,7 +198,8 @@ func mountContaining(mounts []agents.Mount, file string) *agents.Mount {
 	return nil
 }
 
-// layers lists the folders of an overlay file system, mount(8).
+// layers lists the folders of an overlay file system. They are in the options lowerdir, upperdir, workdir, lowerdir+
+// and datadir+: see mount(8).
 func layers(x *agents.Mount) (out []string) {
 	if x.Type != "overlay" {
 		return nil
@@ -214,12 +220,13 @@ func isUnder(folder, file string) bool {
 // leftoverBlockers lists what may keep a device that is no longer mounted on a place: overlays,
 // which do not block an unmount, and mount namespaces that no signal can end.
 func (v userFinder) leftoverBlockers(c *agents.Call, point string) []blocker {
-	s, _ := newBlockerScan(v.Machine, c) // without a table there is nothing to list
+	s, _ := newBlockerScan(v.Machine, c) // Without a mount table, there are only fewer blockers to list.
 	s.addOverlays(func(dir string) bool { return isUnder(point, dir) })
 	unmount := func(namespace string, words ...string) []string {
 		return append([]string{"umount", "--internal-only", agents.NoCanonicalize, "--namespace", namespace}, words...)
 	}
 	for _, u := range v.users(c) {
+		// A process that only has a copy of the mount, and that force_unmount must not kill, loses that copy instead.
 		if u.What == copyOnly && isSpared(c, u) {
 			s.found = append(s.found,
 				blocker{description: fmt.Sprintf("the mount in the namespace of process %d (%s)", u.PID, u.Command),
@@ -227,6 +234,7 @@ func (v userFinder) leftoverBlockers(c *agents.Call, point string) []blocker {
 		}
 	}
 	for _, x := range s.table {
+		// This is a mount namespace that is bound to a file, so it lives on without any process.
 		if x.Type == "nsfs" && strings.HasPrefix(x.Root, "mnt:") {
 			s.found = append(s.found, blocker{description: "any such mount in the namespace " + x.Point,
 				command: unmount(x.Point, "--all-targets", v.deviceFile)})
@@ -257,6 +265,7 @@ func (b blocker) remove(ctx context.Context, c *agents.Call, log bool) (agents.O
 		c.Warnf("Freeing %s from %s: %s", c.Param("mountpoint"), b.description, strings.Join(b.command, " "))
 	}
 	o, err := c.Exec(ctx, umountLimit, b.command[0], b.command[1:]...)
+	// An Unknown error, such as a timeout or a lack of memory, does not show that the command cannot be run.
 	cannotRun := err != nil && !platform.Unknown(err)
 	if cannotRun && !b.own {
 		return agents.Output{Result: platform.Result{ExitCode: agents.NotInstalled}, Text: err.Error()}, nil

@@ -31,20 +31,24 @@ func ExamineMount(
 	}
 	point := m.mountPoint(c, mounts)
 	mustBeFree := m.kind == "fs" && !n.Active
-	if x := agents.MountAt(mounts, point); x != nil && mustBeFree {
-		if !held(point) {
-			return "", fmt.Errorf("%s is mounted at %s; run umount %[2]s, or choose another mount point", x.Source,
-				point)
-		}
+	occupant := agents.MountAt(mounts, point)
+	if occupant != nil && mustBeFree && !held(point) {
+		return "", fmt.Errorf("%s is mounted at %s; run umount %[2]s, or choose another mount point",
+			occupant.Source, point)
 	}
-	if !m.onDisk(c) {
+	if !m.onDisk(c) { // A network file system or tmpfs has no device to examine.
 		return "", nil
 	}
-	if _, _, link := splitTag(m.source(c)); n.Active && link != "" {
-		if device := c.RealPath(link); device != link { // udev's link spares a scan of all disks.
+	// For a name such as LABEL=data, link is udev's link below /dev/disk. For an active resource, following it spares
+	// a scan of all disks.
+	_, _, link := splitTag(m.source(c))
+	if n.Active && link != "" {
+		device := c.RealPath(link)
+		if device != link { // The link exists.
 			return examineContent(ctx, c, m.kind, device)
 		}
 	}
+	// findDisks fails with the given code if there is no such device.
 	found, err := m.findDisks(ctx, c, agents.NotInstalled)
 	switch {
 	case agents.Code(err) == agents.NotInstalled && n.OnVolume: // The device appears when its group is activated.
@@ -71,6 +75,7 @@ func ExamineMount(
 	if slices.Contains(n.Held, c.Param("device")) {
 		return uuid, nil
 	}
+	// If checkInUse cannot tell, busy is false. That ends the polling, and its error is returned.
 	var busy bool
 	free := func() bool {
 		busy, err = checkInUse(m.Machine, c, device)
@@ -83,14 +88,16 @@ func ExamineMount(
 	return uuid, err
 }
 
-// examineVolume checks that a device such as /dev/vg/lv is a logical volume, which need not be active.
+// examineVolume checks that a device such as /dev/vg/lv is a logical volume, which need not be active. A name of
+// another form passes unchecked.
 func examineVolume(ctx context.Context, c *agents.Call) error {
 	parts := strings.Split(c.Param("device"), "/")
 	namesVolume := len(parts) == 4 && parts[1] == "dev" && parts[2] != "mapper"
 	if !namesVolume {
 		return nil
 	}
-	volume := []string{"--foreign", "--", parts[2] + "/" + parts[3]}
+	group, name := parts[2], parts[3]
+	volume := []string{"--foreign", "--", group + "/" + name}
 	o, err := c.Exec(ctx, agents.QueryLimit, "lvs", volume...)
 	notFound := !o.OK() && !o.TimedOut
 	if err == nil && notFound { // LVM's hints may hide a disk that another node has labelled since.

@@ -23,7 +23,7 @@ type User struct {
 	Path string
 }
 
-// copyOnly is User.What of a process that does no more than have a copy of the mount.
+// copyOnly is User.What of a process that does no more than have a copy of the mount. In the log, the path follows it.
 const copyOnly = "a mount namespace of its own with"
 
 // userFinder finds who keeps a file system on this node, in whatever mount
@@ -41,7 +41,7 @@ type userFinder struct {
 	deviceNumber string
 	// deviceFile is the file in /dev, or "". It finds those who have that file open.
 	deviceFile string
-	// stacked find the users of what is built on files of the file system.
+	// stacked are further finders, for the users of what is built on files of the file system.
 	stacked []userFinder
 }
 
@@ -58,14 +58,15 @@ func (v userFinder) users(c *agents.Call) []User {
 	return slices.DeleteFunc(v.allUsers(c), func(u User) bool { return u.PID == 1 })
 }
 
-// allUsers is users with process 1, which has the sockets of systemd's units.
+// allUsers is like users, but includes process 1, which has the sockets of systemd's units. The result has each
+// process once, and is sorted by PID.
 func (v userFinder) allUsers(c *agents.Call) []User {
 	sockets := boundSockets(c)
 	here, _ := c.Env.FS.Readlink("/proc/self/ns/mnt")
 	tables := map[string][]agents.Mount{} // the result of mountsOf, by namespace
 	var out []User
 	for _, p := range agents.Processes(c) {
-		if p.PID == v.PID {
+		if p.PID == v.PID { // v.PID is the agent's own process.
 			continue
 		}
 		space, err := c.Env.FS.Readlink(agents.ProcFile(p.PID, "ns/mnt"))
@@ -155,11 +156,11 @@ func namesDevice(c *agents.Call, file, device string) bool {
 	return strings.HasPrefix(file, "/dev/") && c.RealPath(file) == device
 }
 
-// boundSockets maps what /proc/PID/fd shows of a UNIX socket to its file, proc_net(5).
+// boundSockets returns the file of each bound UNIX socket, by the text that /proc/PID/fd shows for it: "socket:[123]".
 func boundSockets(c *agents.Call) map[string]string {
 	out := map[string]string{}
 	for line := range strings.Lines(c.ReadText("/proc/net/unix")) {
-		// Num RefCount Protocol Flags Type St Inode Path
+		// The fields are Num, RefCount, Protocol, Flags, Type, St, Inode and Path; see proc_net(5).
 		if f := strings.Fields(line); len(f) > 7 && path.IsAbs(f[7]) {
 			out["socket:["+f[6]+"]"] = strings.Join(f[7:], " ")
 		}
@@ -197,7 +198,7 @@ func findUse(c *agents.Call, pid int, mounts []agents.Mount, sockets map[string]
 			}
 		}
 	}
-	// address perms offset dev inode path
+	// The fields of maps are address, perms, offset, dev, inode and path.
 	for line := range strings.Lines(c.ReadText(dir + "maps")) {
 		f := strings.Fields(line)
 		mapsFile := len(f) >= 6 && strings.HasPrefix(f[5], "/")
@@ -238,8 +239,9 @@ func deviceNumber(c *agents.Call, device string) string {
 	return strings.TrimSpace(c.ReadText(sysBlock + path.Base(device) + "/dev"))
 }
 
-// isSpared reports whether force_unmount leaves a process alive: a vital one, or another unit of the
-// node that has no more than a copy of the mount. systemd gives one to each unit with a sandbox.
+// isSpared reports whether the option force_unmount, which kills the users, leaves a process alive. It spares those
+// that are vital to the node, and other systemd services that only have a copy of the mount. systemd gives such a copy
+// to each service with a sandbox.
 func isSpared(c *agents.Call, u User) bool {
 	group := c.ReadText(agents.ProcFile(u.PID, "cgroup"))
 	if c.IsVital(u.PID) {

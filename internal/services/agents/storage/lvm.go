@@ -16,7 +16,8 @@ import (
 
 // LVM activates a volume group, or one logical volume of it, on one node at a time.
 // lvmlockd or clvmd guards a shared group. Any other group bears the mark of the node
-// that uses it: LVM's system ID, or a tag (lvmowner.go).
+// that uses it: LVM's system ID, or a tag. A start "claims" the group by setting that mark, and a stop "releases" it.
+// The resource is the group vg_name, or only its volume lv_name if that is given.
 //
 // Each LVM program scans all disks while the service is down. So a start and a stop ask
 // the kernel wherever it knows the answer.
@@ -35,8 +36,8 @@ const (
 	// volumeSuspendedLimit is how long a volume may be suspended. Our choice: taking a snapshot suspends it until
 	// its file system has written its cache.
 	volumeSuspendedLimit = 30 * time.Second
-	// claimedDir has a file for each resource with lv_name that has a group for itself. Its stop
-	// must also deactivate the volume's pool and snapshots, even if LVM no longer finds them.
+	// claimedDir has a file for each resource with lv_name whose group holds nothing but that volume, its pool and its
+	// snapshots. The file tells the stop to deactivate the whole group, even if LVM can no longer list it.
 	claimedDir = "/run/cluster/lvm/"
 	// NoLVMHints is the setting that makes LVM read all disks. Otherwise it skips those that it has once seen blank,
 	// although another node may have labelled them since. Unlike --nohints, a setting that an old LVM does not know
@@ -127,7 +128,8 @@ func (v volume) broken() bool {
 // hasLockManager reports whether lvmlockd or clvmd guards the group, so that it needs no mark.
 func (g *volumeGroup) hasLockManager() bool { return g.shared || g.clustered }
 
-// hasOnlyResource reports whether the group has nothing but the resource, with its pools and snapshots.
+// hasOnlyResource reports whether the group has nothing but the resource, with its pools and snapshots. It is false
+// for a group with a lock manager.
 func (g *volumeGroup) hasOnlyResource() bool {
 	return !g.hasLockManager() && !slices.ContainsFunc(g.others, volume.needed)
 }
@@ -254,6 +256,7 @@ func (l lvmAgent) readVolumes(ctx context.Context, c *agents.Call, g *volumeGrou
 	}
 	lv := c.Param("lv_name")
 	const name, attr, tags, layout, origin = 0, 1, 2, 3, 4 // the fields of a row
+	// The hyphens pad lv_attr to its full length. A hyphen means that the attribute is not set.
 	parse := func(f []string) volume { return volume{name: f[name], attr: f[attr] + "----------", layout: f[layout]} }
 	for _, f := range rows {
 		v := parse(f)
@@ -291,7 +294,7 @@ func splitList(s string) []string {
 	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' })
 }
 
-// neededVolumes returns the names of the volumes that the service needs.
+// neededVolumes returns the names of the volumes that must be active. A volume that lv_name names always must.
 func (l lvmAgent) neededVolumes(c *agents.Call, g *volumeGroup) []string {
 	return volumeNames(g.volumes, func(v volume) bool { return v.needed() || c.Param("lv_name") != "" })
 }
@@ -328,6 +331,8 @@ func (l lvmAgent) checkServes(ctx context.Context, c *agents.Call, g *volumeGrou
 	return nil
 }
 
+// start waits for the group's disks, and then activates the resource. With a lock manager, the exclusive activation
+// (-aey) keeps other nodes out. Without one, the group is claimed first.
 func (l lvmAgent) start(ctx context.Context, c *agents.Call) error {
 	var g *volumeGroup
 	err := c.Await(ctx, deviceWait, func() (err error) {
@@ -341,7 +346,8 @@ func (l lvmAgent) start(ctx context.Context, c *agents.Call) error {
 		return err
 	}
 	if !g.partial && slices.Contains(g.settings, NoLVMHints) {
-		// The hints are stale. The administrator's commands and dmeventd would take a disk for lost.
+		// All disks were found only without LVM's hints, so those are stale. Refresh them, or the administrator's
+		// commands and dmeventd would take a disk for lost.
 		c.Warn(c.ExecChecked(ctx, agents.QueryLimit, "pvscan", "--cache"))
 	}
 	what, vg := l.name(c), c.Param("vg_name")
@@ -488,7 +494,8 @@ func (l lvmAgent) failStop(ctx context.Context, c *agents.Call, active []string,
 	return agents.Quiet(agents.Generic)
 }
 
-// deactivate lets LVM deactivate the resource, if anything of it is active.
+// deactivate lets LVM deactivate the resource, if anything of it is active. It retries for a while, and fails if LVM
+// still lists an active volume then.
 func (l lvmAgent) deactivate(ctx context.Context, c *agents.Call, g *volumeGroup) (err error) {
 	// If the kernel lists the volumes now, unmap can verify that they are gone, and LVM need not be asked again.
 	seen := len(l.mappedVolumes(c)) > 0
@@ -500,7 +507,7 @@ func (l lvmAgent) deactivate(ctx context.Context, c *agents.Call, g *volumeGroup
 	}
 	program, what := l.stopTarget(c)
 	off := "-an"
-	if g.clustered {
+	if g.clustered { // With clvmd, deactivate only on this node.
 		off = "-aln"
 	}
 	c.Noticef("Deactivating %s", what)
@@ -560,7 +567,7 @@ func (l lvmAgent) stop(ctx context.Context, c *agents.Call) error {
 	}
 	if err := l.release(ctx, c, g); err != nil {
 		c.Warnf("%v; %s is still marked as owned by this node", err, l.name(c))
-		c.SetStoppedAttribute(ctx)
+		c.SetStoppedAttribute(ctx) // Under Pacemaker, this tells the next owner that the mark is stale.
 	}
 	return nil
 }
@@ -602,6 +609,7 @@ func (l lvmAgent) status(ctx context.Context, c *agents.Call) error {
 	}
 	active := len(l.mappedVolumes(c)) > 0
 	switch {
+	// LVM does not find the resource, so the kernel decides. Unwrap keeps the reason, and drops its exit status.
 	case agents.Code(err) == agents.NotInstalled && active:
 		return agents.Fail(agents.Generic, "%w; the kernel still has its volumes", errors.Unwrap(err))
 	case agents.Code(err) == agents.NotInstalled:

@@ -15,6 +15,11 @@ import (
 // This file deals with a group that LVM calls partial. LVM says "missing" of three kinds of disks: one that is gone,
 // one that its own settings hide from it, and one that was gone when the metadata was last written. Only the first
 // kind is ever removed from a mirror, because that cannot be undone.
+//
+// A group is a volume group, and g.partial says that this node does not see all its disks. A leg is one of the hidden
+// volumes of which a mirror or RAID volume consists. g.report returns one row for each line of lvs or vgs, with the
+// requested fields in their order. If it fails, it returns no rows, so a loop over them may come before the check of
+// its error.
 
 // Names of hidden volumes: lvm(8), "Valid names".
 var (
@@ -46,7 +51,7 @@ func keepsData(segtype string, missing map[int]bool) bool {
 	case "raid10":
 		return !pair
 	}
-	return true // pools and caches: their hidden volumes tell
+	return true // The data of a pool or a cache is in hidden volumes, which checkData judges by themselves.
 }
 
 // layoutRow is what lvs says about the layout of a volume. The name of a hidden volume is in brackets.
@@ -78,7 +83,7 @@ func (g *volumeGroup) checkData(ctx context.Context, c *agents.Call) error {
 		name, missing := strings.Trim(f.name, "[]"), map[int]bool{}
 		for _, hidden := range rows {
 			if m := legName().FindStringSubmatch(hidden.name); m != nil && m[1] == name {
-				leg, _ := strconv.Atoi(m[2]) // digits
+				leg, _ := strconv.Atoi(m[2]) // The pattern matches only digits.
 				missing[leg] = missing[leg] || hidden.partial
 			}
 		}
@@ -143,9 +148,9 @@ func (g *volumeGroup) missingDisks(ctx context.Context, c *agents.Call) (missing
 	rows, err := g.report(ctx, c, "vgs", []string{"pv_uuid", "pv_name", "pv_attr"})
 	for _, f := range rows {
 		switch {
-		case !strings.HasSuffix(f[2], "m"): // pvs(8), "Notes"
+		case !strings.HasSuffix(f[2], "m"): // The attributes of a missing disk end with "m"; see pvs(8).
 			continue
-		case path.IsAbs(f[1]):
+		case path.IsAbs(f[1]): // LVM has found a device for it.
 			missing = append(missing, missingDisk{uuid: f[0], state: diskReturned, device: f[1]})
 		default:
 			missing = append(missing, searchDisk(ctx, c, f[0]))
@@ -187,6 +192,7 @@ func firstFault(c *agents.Call, disks []missingDisk, states ...diskState) error 
 }
 
 // checkComplete fails if any disk is missing, even one that the mirrors can do without: a start would cost them a leg.
+// The error is about the first such disk.
 func (g *volumeGroup) checkComplete(ctx context.Context, c *agents.Call) error {
 	missing, err := g.missingDisks(ctx, c)
 	if len(missing) == 0 {
@@ -255,7 +261,8 @@ func (g *volumeGroup) repair(ctx context.Context, c *agents.Call) error {
 
 // awaitDisks gives the disks that are gone time to appear, and returns the last result of missingDisks.
 func (g *volumeGroup) awaitDisks(ctx context.Context, c *agents.Call) (missing []missingDisk, err error) {
-	// The result of Await only repeats what missing says.
+	// The wait takes at most half of the action's time, so that the repair has the rest. The result of Await only
+	// repeats what missing says. An error of missingDisks ends the wait, and is returned in err.
 	_ = c.Await(ctx, min(deviceWait, c.Budget(2*deviceWait)/2), func() error {
 		missing, err = g.missingDisks(ctx, c)
 		return firstFault(c, missing, diskGone)

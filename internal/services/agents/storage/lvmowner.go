@@ -18,6 +18,10 @@ import (
 //
 // Two nodes that write to one file system destroy it. So a start replaces the mark of another node only with a proof
 // that the group is not active there (agents.Machine.ProveInactive).
+//
+// A system ID need not be the node's name, so the group also has pair tags (g.pairs) that map IDs to nodes. A resource
+// is a whole group, or with lv_name one of its volumes. g.others are then the remaining volumes, and those that are
+// "needed" are not just pools, snapshots or volumes that LVM skips. A group is partial if this node misses a disk.
 
 const (
 	// stoppedSystemID is the system ID of a stopped group. Without any ID, every node could activate it.
@@ -45,7 +49,8 @@ func (l lvmAgent) lvmList(
 	return strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune(`[]", `, r) }), set && o.OK(), err
 }
 
-// isListed reports whether a list of lvm.conf names the resource, or may.
+// isListed reports whether a list of lvm.conf names the group or one of its volumes. The entry "@*" matches by the
+// tags of the host, so it may name the group too.
 func (l lvmAgent) isListed(c *agents.Call, entries []string) bool {
 	return slices.ContainsFunc(entries, func(e string) bool {
 		return e == "@*" || strings.HasPrefix(e+"/", c.Param("vg_name")+"/")
@@ -63,6 +68,7 @@ func (l lvmAgent) checkSetup(ctx context.Context, c *agents.Call, g *volumeGroup
 		return improper("%s also has the logical volume %s, and a group can be on one node only; remove lv_name",
 			vg, others[0])
 	}
+	// A group without a system ID uses tags if lvm.conf has a volume_list. Otherwise it will get a system ID.
 	if g.systemID == "" {
 		entries, set, err := l.lvmList(ctx, c, "volume_list")
 		switch {
@@ -158,7 +164,7 @@ func (l lvmAgent) claim(ctx context.Context, c *agents.Call, g *volumeGroup) err
 		c.Noticef("Taking %s from %s: %s", what, other, proof)
 		changes = append(changes, "--deltag", other)
 	}
-	c.ClearStoppedAttribute(ctx)
+	c.ClearStoppedAttribute(ctx) // Under Pacemaker, that attribute says that this node has stopped the resource.
 	usesTags := id == ""
 	if usesTags && !slices.Contains(holders, node) {
 		changes = append(changes, "--addtag", node)
@@ -179,7 +185,7 @@ func (l lvmAgent) claim(ctx context.Context, c *agents.Call, g *volumeGroup) err
 func (l lvmAgent) claimByID(ctx context.Context, c *agents.Call, g *volumeGroup, node, id string) error {
 	vg := c.Param("vg_name")
 	if g.systemID != "" && g.systemID != id {
-		// lvmsystemid(7), "Overriding system ID"
+		// This lets LVM change a group that has another ID; see "Overriding system ID" in lvmsystemid(7).
 		g.settings = append(g.settings, `local/extra_system_ids=["`+g.systemID+`"]`)
 	}
 	// The pair tag is set first. Without it, other nodes could not tell which node has this system ID.
@@ -216,8 +222,9 @@ func (l lvmAgent) tagGroup(ctx context.Context, c *agents.Call, g *volumeGroup, 
 	// If the group has a tag "haobox:ID=NODE", though, an earlier start has already run this function.
 	setByOtherNode := g.partial && len(g.pairs) > 0
 	alreadyOff := strings.Contains(o.Text, "already no") || setByOtherNode
-	if !alreadyOff { // LVM has the option since 2.03.12
-		// After an error, set is false, so the start fails.
+	if !alreadyOff {
+		// LVM before 2.03.12 lacks the option. lvm.conf must then keep the group from being activated at boot. After
+		// an error of lvmList, set is false, so the start fails.
 		entries, set, _ := l.lvmList(ctx, c, "auto_activation_volume_list")
 		if !set || l.isListed(c, entries) {
 			return agents.Fail(agents.Generic, "HA LVM:  vgchange %s: %s; "+
@@ -251,7 +258,7 @@ func (l lvmAgent) release(ctx context.Context, c *agents.Call, g *volumeGroup) e
 	case g.partial:
 		return errors.New("a disk is missing on this node, and LVM would mark it as missing for all nodes")
 	case g.systemID != "" && slices.ContainsFunc(g.others, volume.needed):
-		return nil // the group is more than this resource
+		return nil // The system ID also covers the other volumes, which may be in use.
 	case g.systemID != "":
 		c.Noticef("Setting the system ID of %s to %s", c.Param("vg_name"), stoppedSystemID)
 		return g.change(ctx, c, "vgchange", "--yes", "--systemid", stoppedSystemID, c.Param("vg_name"))

@@ -13,10 +13,17 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file has the actions of the agent. They go by the state of the guest (guest.state). Besides vmRunning,
+// vmPaused and vmOff, that can be:
+//   - vmFaulty: the guest is not off, but serves nobody.
+//   - vmGone: libvirt does not answer, and the guest has no process here. So it is off.
+//   - vmLost: libvirt calls it off, but it has a process here.
+//   - vmUnknown: libvirt does not tell, and there is no local QEMU whose process could decide.
+
 // These are the time limits and intervals of the agent.
 const (
-	// vmWait is the time limit for a guest to shut down, and again to be destroyed, if the manager gives no time: that
-	// of rgmanager's agent. A status program after a start has as long.
+	// vmWait is the time limit for a guest to shut down if the manager names none, as in rgmanager's agent. It also
+	// bounds the wait for a destroyed guest, and for the status program after a start.
 	vmWait = 60 * time.Second
 	// vmPoll is the time between two checks of a guest. rgmanager's agent looks each 5 s; ours more often, because a
 	// look costs little.
@@ -25,8 +32,8 @@ const (
 	statusProgramPoll = 5 * time.Second
 )
 
-// migrateUncertain is the status of a migration that failed while the guest
-// goes on where it was; rgmanager then leaves it there.
+// migrateUncertain is the exit status of a migration that has failed while the guest keeps running here. rgmanager
+// then leaves the service on this node.
 const migrateUncertain = 150
 
 const (
@@ -38,7 +45,7 @@ const (
 
 // Agent runs a guest of libvirt, through virsh.
 func Agent(m agents.Machine) *agents.Agent {
-	v := vm{m.IsRoot, m.Kill}
+	v := vm{root: m.IsRoot, kill: m.Kill}
 	return &agents.Agent{
 		Type: "vm", Validate: v.validate, Start: v.start, Stop: v.stop, Status: v.status,
 		Recover: agents.DoNothing,
@@ -94,7 +101,8 @@ func (v vm) findGuest(ctx context.Context, c *agents.Call) (*guest, error) {
 	return g, g.findXML()
 }
 
-// checkParameters checks those that a stop does not need.
+// checkParameters checks the parameters that a stop does not need. A stop skips it, so that a mistake in them cannot
+// keep a guest running.
 func (v vm) checkParameters(c *agents.Call) error {
 	if u := c.Param("use_virsh"); u != "" && !resource.IsYes(u) {
 		return agents.Fail(agents.BadArguments,
@@ -365,7 +373,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 			agents.Fail(agents.Generic, "Cannot tell whether virtual machine %s is running: %s", c.Name, text))
 	}
 	if g.isLocalQEMU() {
-		c.Resume(v.kill, g.qemuProcesses()...)
+		c.Resume(v.kill, g.qemuProcesses()...) // A frozen or stopped QEMU could not obey.
 	}
 	if snap := g.snapshot(); snap != "" && s.isUp() {
 		err := g.save(ctx, snap)
@@ -393,6 +401,7 @@ func (v vm) stop(ctx context.Context, c *agents.Call) error {
 func (g *guest) shutdownWait() time.Duration {
 	switch {
 	case g.c.Timeout <= 0:
+		// The manager names no timeout. Our rgmanager may still end the action after Enforced, which is 0 otherwise.
 		return max(vmWait, g.c.Enforced/2)
 	case g.c.Dialect == agents.OCF:
 		// Pacemaker enforces its timeout, so half of it is left for destroy.
@@ -546,6 +555,7 @@ func (g *guest) migrationHost(node string) (string, error) {
 			host = h
 		}
 	}
+	// host is not empty, because migrate has checked node.
 	if host[0] == '-' || strings.ContainsAny(host, " /\\?#@") {
 		return "", agents.Fail(agents.BadArguments, "%s: migration_mapping gives %q for %s; it must be a host",
 			g.c.Instance(), host, node)

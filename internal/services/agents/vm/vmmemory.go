@@ -1,5 +1,8 @@
 // This file handles the saved memory of a guest. That memory contains the caches of its file systems, so resuming it
 // after the disk has changed corrupts the disk. Booting the guest instead does no more harm than a power cut.
+//
+// A stop saves the memory to a "snapshot", and records a "stamp" (size and time of the last write) of that file and of
+// each disk. A start resumes the guest only if all stamps are unchanged.
 
 package vm
 
@@ -17,8 +20,8 @@ import (
 // stampSuffix, after the name of a snapshot, names the file with the stamps of the snapshot and of the guest's disks.
 const stampSuffix = ".disks"
 
-// snapshot is the file that a stop saves the guest to: the parameter, or a file
-// of the guest's name in the folder that the parameter names.
+// snapshot returns the file that a stop saves the guest to, or "" if none is configured. The parameter snapshot has
+// the absolute path of that file, or of a folder in which the file is named after the guest.
 func (g *guest) snapshot() string {
 	snap := g.c.Param("snapshot")
 	if !path.IsAbs(snap) {
@@ -52,7 +55,8 @@ func (g *guest) stamp(file string) (string, error) {
 	return fmt.Sprintf("%d:%d %s\n", info.Size(), info.ModTime().UnixNano(), file), nil
 }
 
-// diskFiles lists the images that the running guest can write to. It fails if a disk has no stamp.
+// diskFiles lists the images that the running guest can write to. It fails if one of them cannot be stamped, because a
+// snapshot could never be restored safely then.
 func (g *guest) diskFiles(ctx context.Context) (files []string, err error) {
 	o, err := g.virsh(ctx, agents.QueryLimit, "dumpxml", "--domain", g.c.Param("name"))
 	if err == nil && !o.OK() {
@@ -97,7 +101,8 @@ func (g *guest) save(ctx context.Context, snap string) error {
 	if err != nil {
 		return err
 	}
-	if s, _ := g.state(ctx); !o.OK() || s != vmOff {
+	state, _ := g.state(ctx) // The second result is only a description of the state.
+	if !o.OK() || state != vmOff {
 		return errors.New(o.Summary())
 	}
 	if err := g.writeStamps(snap, files); err != nil {
@@ -118,7 +123,8 @@ func (g *guest) writeStamps(snap string, disks []string) error {
 	return g.c.Env.FS.WriteFile(snap+stampSuffix, []byte(all.String()), 0o600)
 }
 
-// staleness says why a snapshot must not be restored, or returns "". After an error, the next node may know more.
+// staleness says why a snapshot must not be restored, or returns "". An error means that this node cannot tell. The
+// snapshot must then be kept, because another node may be able to.
 func (g *guest) staleness(snap string) (why string, err error) {
 	stamps, err := agents.ReadLimited(g.c, snap+stampSuffix, agents.MaxConfigSize)
 	if err != nil && !agents.IsMissing(err) {
@@ -133,7 +139,7 @@ func (g *guest) staleness(snap string) (why string, err error) {
 		if err != nil && !agents.IsMissing(err) {
 			return "", err
 		}
-		if now != line {
+		if now != line { // now is "" for a file that is missing.
 			return file + " has changed since it was saved", nil
 		}
 	}
@@ -163,9 +169,11 @@ func (g *guest) restore(ctx context.Context) (restored bool, err error) {
 				agents.Fail(agents.Generic, "restore virtual machine %s from %s: %s", c.Name, snap, o.LastLine()))
 		}
 	}
+	// The snapshot is used up or stale. One that cannot be removed does no harm: once the guest has written to a disk,
+	// its stamps are missing or no longer match.
 	for _, file := range []string{snap + stampSuffix, snap} {
 		if err := c.Env.FS.Remove(file); !agents.IsMissing(err) {
-			c.Warn(err) // the stamps keep what stays from being restored over a later write
+			c.Warn(err) // Warn ignores nil.
 		}
 	}
 	return why == "", nil

@@ -118,11 +118,11 @@ func (g *guest) qemuPID() int {
 	return 0
 }
 
-// qemuProcesses finds QEMU's processes of the guest. People's processes do not count, unless libvirt's pid file names
-// them: they can have any argument.
+// qemuProcesses finds QEMU's processes of the guest. Any user could start a process with the same arguments. So a
+// process counts only if it belongs to a system account, or if libvirt's pid file names it.
 func (g *guest) qemuProcesses() (pids []int) {
 	c := g.c
-	recorded, _ := c.ReadPIDFile(qemuRunFolder + c.Param("name") + ".pid")
+	recorded, _ := c.ReadPIDFile(qemuRunFolder + c.Param("name") + ".pid") // The file may be missing.
 	for _, p := range agents.Processes(c) {
 		candidate := p.PID == recorded || isSystemQEMU(c, p)
 		if candidate && namesGuest(commandLine(c, p.PID), c.Param("name")) {
@@ -178,7 +178,7 @@ func (g *guest) checkServes(ctx context.Context, s vmState, text string) error {
 	switch {
 	case s == vmFaulty:
 		return agents.Fail(agents.Generic, "Virtual machine %s is %s; see its log in /var/log/libvirt", g.c.Name, text)
-	case !s.isUp():
+	case !s.isUp(): // NoAnswer makes the result "unknown", which is not a failure of the guest.
 		return platform.NoAnswer(agents.Fail(agents.Generic, "Virtual machine %s: indeterminate status: %s", g.c.Name,
 			text))
 	case g.isLocalQEMU():

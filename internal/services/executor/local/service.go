@@ -2,6 +2,15 @@
 // agreed on. Package executor says what has happened, by calling a transition of Service. Only this package says what
 // follows from that.
 //
+// The transitions use these terms:
+//
+//   - The tree is the resources of the service. The state is the replicated record that all nodes agree on.
+//   - A join is this node's entry into the group of rgmanagers, at which it tells the others what it runs.
+//   - A probe asks the agents whether the service is running here. A refresh has all nodes probe for a service.
+//   - An update applies a changed cluster.conf to a running service, and restarts only the resources that differ.
+//   - An emergency stop stops all services of this node, without a task from the state.
+//   - An instance is the part of a clone that runs on this node. A guest is a virtual machine that is a service.
+//
 // These invariants hold after any sequence of transitions:
 //
 //   - A service that is started also counts as possibly running. After BeginStart it is possibly running, and after
@@ -10,8 +19,9 @@
 //     administrator takes the responsibility. No failure ends that.
 //   - A service that may be running keeps the tree that has started it. Only an update or a new start replaces it.
 //   - An instance stays promoted until a demotion is confirmed or the instance is stopped.
-//   - Only a failed stop is left to an administrator. It is repeated only after that, and once for each join.
-//   - A service has at most one pending report. Only that one can be on its way, and it is not when it is new.
+//   - A service is left to an administrator only after a failed stop. Only then is that stop repeated, at most once
+//     for each join.
+//   - A service has at most one pending report. Only that one can be in flight, and a new one never is.
 package local
 
 import (
@@ -42,12 +52,12 @@ type Service struct {
 	initialized bool
 	claimed     bool // ClaimForEmergency was called since the last join.
 
-	stopFailed         bool
-	leftToAdmin        bool
+	stopFailed         bool   // The last stop has failed. Only this node may know of that so far.
+	leftToAdmin        bool   // The state has recorded that failure.
 	stopRetriedAtJoin  uint32 // It is the join during which the failed stop was last repeated.
 	stoppedForShutdown bool
 
-	// The transitions of these are in task.go.
+	// These track the tasks, the report and the checks. Only a few transitions here touch them; task.go has the rest.
 	epoch, probeEpoch uint64
 	report            state.ReportMsg
 	reportInFlight    bool
@@ -81,7 +91,7 @@ func (s *Service) Promoted() bool { return s.promoted }
 // Initialized reports whether this process has dealt with whatever was running of the service before it.
 func (s *Service) Initialized() bool { return s.initialized }
 
-// StopFailed reports whether the last stop here has failed, and that still counts.
+// StopFailed reports whether the last stop here has failed, and no later transition has dismissed that failure.
 func (s *Service) StopFailed() bool { return s.stopFailed }
 
 // LeftToAdmin reports whether the cluster knows of a failed stop here. It stays true while the stop is repeated.
@@ -116,8 +126,8 @@ func (s *Service) Initialize() {
 	}
 }
 
-// PrepareStart gives a service that is about to start the newest tree, if that is not nil. What an earlier stop has
-// left running still counts as in use.
+// PrepareStart gives a service that is about to start the newest tree, if that is not nil. If an earlier stop has
+// left resources running, DeltaNode carries their condition over to the new tree, so they still count as in use.
 func (s *Service) PrepareStart(tree *resource.Node) {
 	s.stopFailed = false
 	if tree == nil || tree == s.tree {
@@ -150,8 +160,9 @@ func (s *Service) Degrade() {
 	s.nextTree = nil
 }
 
-// BeginStop must come before the first agent of a stop, and needs a tree. It forgets which subtrees were left out, so
-// that the next start tries all of them.
+// BeginStop must come before the first agent of a stop, and needs a tree. It clears the marks that a failed check
+// has left on subtrees, to keep one disabled (Quiesce) or to start it again (NeedStart). The next start tries them
+// all.
 func (s *Service) BeginStop() {
 	s.Degrade()
 	s.tree.All(func(n *resource.Node) { n.Quiesce, n.NeedStart = false, false })
@@ -192,11 +203,12 @@ func (s *Service) ConfirmStop() {
 	}
 }
 
-// EndStrayStop follows EndStop for what a refresh has found. A failure does not count here, because the state keeps
-// the service unmanaged instead.
+// EndStrayStop follows EndStop for a service that a refresh has found running here, where it should not be. It
+// dismisses a failure of that stop, because the state keeps the service unmanaged instead.
 func (s *Service) EndStrayStop() { s.stopFailed = false }
 
-// BeginEmergency allows another try of a stop that was left to an administrator, who may have cleaned up since.
+// BeginEmergency prepares an emergency stop. It dismisses a failed stop that was left to an administrator, who may
+// have cleaned up since, so that the stop is tried again. Any other failed stop still counts.
 func (s *Service) BeginEmergency() { s.stopFailed = s.stopFailed && !s.leftToAdmin }
 
 // BeginUpdate must come before the stop of the resources that differ in the next tree.
@@ -217,7 +229,8 @@ func (s *Service) Abandon() {
 	s.tree = nil
 }
 
-// PresumeMigrated counts a guest as started because the state says so. A check or a stop must follow.
+// PresumeMigrated counts a guest as started, because the state says that it has migrated here. A check or a stop must
+// follow.
 func (s *Service) PresumeMigrated() { s.become(started) }
 
 // ClaimForEmergency is PresumeMigrated for an emergency stop. It does nothing a second time before the next join,

@@ -11,7 +11,8 @@ import (
 // A task is a start, a stop, a migration or a repair. A probe asks whether the service is running here. The state
 // numbers both with the epoch of the service's record, so that this node does each of them once. A report stays
 // pending until the state no longer waits for it, and is "in flight" from when it is sent until it comes back or is
-// lost.
+// lost. A report "comes back" when corosync delivers it to its sender, as to all other nodes. A check is the periodic
+// test of a running service, and a job is one run of its resource agents.
 
 // Epoch returns the last epoch of the service's record that this node has acted on.
 func (s *Service) Epoch() uint64 { return s.epoch }
@@ -22,10 +23,10 @@ func (s *Service) ProbeEpoch() uint64 { return s.probeEpoch }
 // HasReport reports whether the cluster has yet to take a report from this node.
 func (s *Service) HasReport() bool { return s.report.Kind != state.NoReport }
 
-// Report returns that report. Its Kind is state.NoReport if there is none.
+// Report returns the pending report. Its Kind is state.NoReport if there is none.
 func (s *Service) Report() state.ReportMsg { return s.report }
 
-// ReportInFlight reports whether that report is on its way.
+// ReportInFlight reports whether the pending report is on its way.
 func (s *Service) ReportInFlight() bool { return s.reportInFlight }
 
 // CheckFailed reports whether a check has failed, and the state does not show it yet.
@@ -40,7 +41,8 @@ func (s *Service) CheckRequested() bool { return s.checkRequested }
 // CheckDueAt returns when the next regular check is due. It is zero if that has to be worked out.
 func (s *Service) CheckDueAt() time.Time { return s.checkDueAt }
 
-// BeginTask takes on the task of an epoch, which is the state's answer to all earlier failures.
+// BeginTask notes that this node has begun the task of an epoch. A new task is the state's answer to all earlier
+// failures, so those are forgotten.
 func (s *Service) BeginTask(epoch uint64) {
 	s.epoch = epoch
 	s.checkFailed, s.stopFailed = false, false
@@ -59,6 +61,7 @@ func (s *Service) ForgetTasks() {
 }
 
 // Join notes that this node has told the others what it runs. The state then assigns its tasks again.
+// ClaimForEmergency works only once between two joins, so this allows it again.
 func (s *Service) Join() {
 	s.ForgetTasks()
 	s.claimed = false
@@ -83,7 +86,7 @@ func (s *Service) ReportReturned(kind state.ReportKind, epoch uint64) {
 	}
 }
 
-// DropReport notes that the state no longer waits for the pending report.
+// DropReport notes that the state no longer waits for the pending report. A failed check then needs no answer either.
 func (s *Service) DropReport() {
 	s.report.Kind, s.reportInFlight = state.NoReport, false
 	s.checkFailed = false

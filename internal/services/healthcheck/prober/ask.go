@@ -1,5 +1,6 @@
 // Package prober does the I/O of health checks: it asks for pages, connects to ports, runs commands and lists the
-// listening sockets of services. Package healthcheck decides when, and what the results mean. Only Ask is portable.
+// listening sockets of services. Package healthcheck decides when, and what the results mean. Only Ask works on
+// systems other than Linux.
 package prober
 
 import (
@@ -63,11 +64,13 @@ func ask(ctx context.Context, h resource.HealthCheck, roots *x509.CertPool) heal
 		return failure(ctx, err, h.Timeout)
 	}
 	defer conn.Close()
+	// A TCP check asks for no more than a connection.
 	if u.Scheme == "tcp" {
 		return passed
 	}
 	// A deadline in the past interrupts any read or write when ctx ends.
 	defer context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })()
+	// This is the Host header, and the name that the certificate must have. A URL without a port leaves a colon.
 	u.Host = cmp.Or(h.Host, strings.TrimSuffix(net.JoinHostPort(name, u.Port()), ":"))
 	stream := net.Conn(conn)
 	if u.Scheme == "https" {
@@ -97,7 +100,8 @@ func ask(ctx context.Context, h resource.HealthCheck, roots *x509.CertPool) heal
 	return result
 }
 
-// resolve returns the name and the addresses of the host in a URL.
+// resolve returns the name and the addresses of the host in a URL. A URL without a host means the address of the
+// service, or this machine if the service has none.
 func resolve(ctx context.Context, name string, h resource.HealthCheck) (string, []netip.Addr, error) {
 	if name == "" && h.Address.IsValid() {
 		name = h.Address.String()
@@ -123,10 +127,11 @@ func dial(ctx context.Context, u *url.URL, addresses []netip.Addr) (_ *net.TCPCo
 	case "https":
 		port = cmp.Or(port, "443")
 	default:
-		d.Control = halfOpen
+		d.Control = halfOpen // A TCP check stays invisible to the server, which would otherwise log each one.
 	}
 	end, _ := ctx.Deadline() // ask has set one.
 	for i, a := range addresses {
+		// A loopback address refuses at once if nobody listens, so it need not save time for the next one.
 		if !a.IsLoopback() {
 			d.Timeout = time.Until(end) / time.Duration(len(addresses)-i)
 		}
@@ -142,8 +147,9 @@ func dial(ctx context.Context, u *url.URL, addresses []netip.Addr) (_ *net.TCPCo
 	return nil, first
 }
 
-// get asks for a page and judges it. It does without http.Transport, which costs two goroutines for each connection,
-// and writes to standard error if a server speaks first.
+// get asks for a page and judges it. The error is that of the connection, and a wrong answer is a result. It does
+// without http.Transport, which costs two goroutines for each connection, and writes to standard error if a server
+// speaks first.
 func get(conn net.Conn, u *url.URL, h resource.HealthCheck) (healthcheck.Result, error) {
 	statuses, err := resource.ParseStatuses(h.Status)
 	if err != nil {
@@ -162,7 +168,7 @@ func get(conn net.Conn, u *url.URL, h resource.HealthCheck) (healthcheck.Result,
 		_, err := io.Copy(io.Discard, body)
 		return passed, err
 	}
-	page, err := io.ReadAll(body)
+	page, err := io.ReadAll(body) // A wrong status is reported even if the body cannot be read.
 	result := healthcheck.Result{Outcome: healthcheck.Rejected, Status: answer.StatusCode}
 	switch {
 	case !statuses.Has(answer.StatusCode):
@@ -197,7 +203,8 @@ func readAnswer(conn net.Conn) (*http.Response, error) {
 	}
 }
 
-// lookupFailure never blames the application for a name that does not resolve.
+// lookupFailure returns the result for a name that does not resolve, which is never the fault of the application. It
+// is Invalid for an unknown name, and Unknown if the name service has failed.
 func lookupFailure(name string, err error) healthcheck.Result {
 	if dns, ok := errors.AsType[*net.DNSError](err); ok && dns.IsNotFound {
 		return unusable(fmt.Errorf("the host name %s is unknown", name))

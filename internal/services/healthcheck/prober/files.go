@@ -1,3 +1,6 @@
+// This file deals with the files that a health check needs: the CA file of a check with a URL, or the program of one
+// with a command. A check never has both a URL and a command.
+
 package prober
 
 import (
@@ -33,7 +36,7 @@ func (c *caFiles) load(files platform.FS, name string) (*x509.CertPool, error) {
 	if name == "" || name == resource.NoCA {
 		return nil, nil
 	}
-	var text []byte
+	var text []byte // It stays empty for a file that is not worth reading, which then has no certificate.
 	info, err := files.Stat(name)
 	if err == nil && mayBeCAFile(info) {
 		text, err = files.ReadFile(name)
@@ -64,6 +67,9 @@ const commandPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 const shellWords = ". : alias case cd command declare eval exec exit export for function hash if kill let read " +
 	"readonly set shopt source time trap type ulimit umask unset until wait while"
 
+// shellCharacters have a meaning to the shell, so a word that contains one need not be the name of a program.
+const shellCharacters = "=$`'\"\\;&|<>(){}[]*?!~#"
+
 // File returns the CA file of a check, or the first program of its command, which may be a bare name. It returns "" if
 // there is none, or if only the shell can tell.
 func File(h resource.HealthCheck) string {
@@ -71,15 +77,15 @@ func File(h resource.HealthCheck) string {
 	switch {
 	case path.IsAbs(h.CA):
 		return h.CA
-	case len(words) == 0, strings.ContainsAny(words[0], "=$`'\"\\;&|<>(){}[]*?!~#"),
+	case len(words) == 0, strings.ContainsAny(words[0], shellCharacters),
 		slices.Contains(strings.Fields(shellWords), words[0]):
 		return ""
 	}
 	return words[0]
 }
 
-// FileFault says why the File of a check cannot be used. It returns "" if it can, or if that is unknown. It starts no
-// program, but may hang with a file system.
+// FileFault says why the File of a check cannot be used. It returns "" if it can, or if an error such as a lack of
+// descriptors leaves that unknown. It starts no program, but blocks if a file system hangs.
 func FileFault(files platform.FS, h resource.HealthCheck) string {
 	if _, err := new(caFiles).load(files, h.CA); err != nil && !platform.Unknown(err) {
 		return err.Error()
@@ -88,7 +94,7 @@ func FileFault(files platform.FS, h resource.HealthCheck) string {
 	if h.Command == "" || program == "" {
 		return ""
 	}
-	if strings.Contains(program, "/") {
+	if strings.Contains(program, "/") { // As in the shell, such a name is not searched for in PATH.
 		folders = "/"
 	}
 	for folder := range strings.SplitSeq(folders, ":") {

@@ -53,6 +53,7 @@ func (p *Prober) Listeners(
 ) (map[string][]healthcheck.Listener, error) {
 	p.scanning.Lock()
 	defer p.scanning.Unlock()
+	// p.owners maps each socket to the resource whose process holds it. watch tells it which resources there are.
 	if err := p.owners.watch(ctx, services); err != nil || len(p.owners.resources) == 0 {
 		return nil, err
 	}
@@ -118,9 +119,10 @@ func (p *Prober) readQueues(sockets []socket) (map[netip.AddrPort]*queue, error)
 			wildcard = netip.IPv4Unspecified()
 		}
 		if q := cmp.Or(queues[c.local], queues[netip.AddrPortFrom(wildcard, c.local.Port())]); q != nil {
-			q.accepted[c.remote] = c.inode != 0
+			q.accepted[c.remote] = c.inode != 0 // A connection gets its inode when it is accepted.
 		}
 	}
+	// The listings are not atomic, so measure the queues again. stalledSince needs their lengths at both ends.
 	sockets, err = p.sockets(listening)
 	for _, s := range sockets {
 		if q := queues[s.local]; q != nil {
@@ -150,5 +152,7 @@ func (q *queue) stalledSince(old *queue) bool {
 			arrived++
 		}
 	}
-	return q.after >= old.before+arrived && slices.IsSorted([]uint32{old.before, old.after, q.before, q.after})
+	holdsArrivals := q.after >= old.before+arrived
+	neverShrunk := slices.IsSorted([]uint32{old.before, old.after, q.before, q.after})
+	return holdsArrivals && neverShrunk
 }

@@ -52,9 +52,11 @@ type mark struct {
 	address string
 }
 
+// ownership is what is known about the owner of one socket.
 type ownership struct {
-	// owner is nil if none was found. The next search is then due at retry.
-	owner       *watched
+	// owner is nil if none was found.
+	owner *watched
+	// seen is when the socket was first found without an owner, and retry is when the next search for one is due.
 	seen, retry time.Time
 }
 
@@ -91,10 +93,12 @@ func (o *owners) watch(ctx context.Context, services map[string][]Resource) erro
 	return nil
 }
 
+// marksOf returns all marks that the processes and sockets of a resource may have. It fails only if systemd does not
+// answer.
 func (o *owners) marksOf(ctx context.Context, r Resource) (marks []mark, err error) {
 	root := o.env.Getenv(agents.RootVariable)
 	marks = []mark{{group: platform.GroupName(r.Type+":"+r.Name, root)}}
-	if r.Type == "ocf" {
+	if r.Type == "ocf" { // The environment of an OCF agent has the name without the type.
 		marks = append(marks, mark{group: platform.GroupName(r.Name, root)})
 	}
 	if r.Unit == "" || !o.units.Running() {
@@ -156,8 +160,8 @@ func (o *owners) find(ctx context.Context, sockets []socket) error {
 	for _, w := range candidates {
 		w.searched = true
 	}
-	for _, own := range byInode {
-		if due {
+	if due {
+		for _, own := range byInode {
 			own.retry = now.Add(max(firstRetry, now.Sub(own.seen)))
 		}
 	}
@@ -197,7 +201,7 @@ func (o *owners) search(ctx context.Context, sockets []socket, candidates map[ma
 	return cmp.Or(proc.shortage, ctx.Err())
 }
 
-// identity reads the files of a process in /proc, by their names.
+// identity is a process, in the form of a function that returns the text of a file in its /proc/PID.
 type identity func(file string) string
 
 // cgroup returns the control group in version 2, or else in systemd's hierarchy of version 1.
@@ -224,7 +228,7 @@ func unitOf(cgroup string) string {
 	return ""
 }
 
-// mark returns what ties the process to a resource.
+// mark returns what ties the process to a resource. self is this daemon.
 func (p identity) mark(self identity) mark {
 	cgroup := p.cgroup()
 	if name := agents.CgroupResource(cgroup); name != "" {
@@ -240,9 +244,8 @@ func (p identity) mark(self identity) mark {
 }
 
 // hasTrustedEnviron reports whether the environment of a process in a unit may name its resource. Any user can forge
-// an environment (safety rule 15). So the process must be in the unit of this daemon, or in that of a Pacemaker whose
-// resources were adopted. If the unit is no service, such as a login session, the process must also have the daemon's
-// user IDs.
+// an environment. So the process must be in the unit of this daemon, or in that of a Pacemaker whose resources were
+// adopted. If the unit is not a service, such as a login session, the process must also have the daemon's user IDs.
 func (p identity) hasTrustedEnviron(unit string, self identity) bool {
 	if unit != "pacemaker.service" && unit != unitOf(self.cgroup()) {
 		return false

@@ -35,7 +35,8 @@ type Prober struct {
 	// stuck counts the attempts of each check that have been given up, but have not ended.
 	stuck map[resource.HealthCheck]int
 
-	// scanning guards the fields below it.
+	// scanning guards the fields below it, which serve the scans of listening sockets (listeners_linux.go): which
+	// resource owns each socket, its queue of connections at the last scan, and the function that lists sockets.
 	scanning sync.Mutex
 	owners   owners
 	queues   map[netip.AddrPort]*queue
@@ -58,7 +59,7 @@ func (p *Prober) Check(ctx context.Context, h resource.HealthCheck) healthcheck.
 	case h.Command != "":
 		return p.bounded(ctx, h, commandTimeout(h), func() healthcheck.Result { return p.run(ctx, h) })
 	case h.CA == "" || h.CA == resource.NoCA:
-		return ask(ctx, h, nil)
+		return ask(ctx, h, nil) // Without a CA file to read, the request to h.URL ends at its own deadline.
 	}
 	late := unusable(fmt.Errorf("reading the CA file %s takes too long", h.CA))
 	return p.bounded(ctx, h, late, func() healthcheck.Result {
@@ -70,8 +71,9 @@ func (p *Prober) Check(ctx context.Context, h resource.HealthCheck) healthcheck.
 	})
 }
 
-// bounded returns the result of an attempt, or late if that does not end, as on a file system that hangs. Such
-// attempts do not pile up (kubernetes/kubernetes#124226).
+// bounded runs an attempt and returns its result. If the attempt does not end in time, as on a file system that hangs,
+// bounded returns late and leaves it running. Once maxStuck attempts of a check hang, it starts no more, so that they
+// do not pile up (kubernetes/kubernetes#124226). The attempt itself has to watch ctx.
 func (p *Prober) bounded(
 	ctx context.Context, h resource.HealthCheck, late healthcheck.Result, attempt func() healthcheck.Result,
 ) healthcheck.Result {
@@ -128,6 +130,8 @@ func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Re
 		return unusable(platform.NoAnswer(err))
 	}
 	end, err := process.Wait()
+	// Kill whatever the command has left in its process group. If a process hangs in the kernel, this loop lasts as
+	// long, and bounded counts the attempt as stuck.
 	for pause := time.Millisecond; groupLives(process); pause = min(2*pause, time.Second) {
 		_ = process.Signal(syscall.SIGKILL) // It may have ended meanwhile.
 		time.Sleep(pause)
@@ -146,6 +150,8 @@ func (p *Prober) run(ctx context.Context, h resource.HealthCheck) healthcheck.Re
 	return commandFailure(h, end, strings.TrimSpace(string(out.Bytes())))
 }
 
+// commandFailure returns the result of a command that has not succeeded, with the last line of its output. Passwords
+// that appear in the command are removed from that line.
 func commandFailure(h resource.HealthCheck, end platform.Result, output string) healthcheck.Result {
 	last := output[strings.LastIndexByte(output, '\n')+1:]
 	r := healthcheck.Result{Outcome: healthcheck.Rejected}

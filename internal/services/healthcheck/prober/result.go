@@ -21,10 +21,18 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file turns what a health check has met into a result. A check that does not pass has one of four outcomes:
+//   - Silent: the application has not answered.
+//   - Rejected: it has answered, but not as required.
+//   - Invalid: the check itself is at fault, so no restart of the application would help.
+//   - Unknown: this node could not ask, which says nothing about the application.
+
 const (
-	// maxOutput is the length of Result.Output in characters. It is taken from maxExcerpt bytes. Our choice.
+	// maxOutput is the most characters in Result.Output, and maxExcerpt is how many bytes of a page are searched for
+	// them. Our choice.
 	maxOutput, maxExcerpt = 120, 4096
-	// minSecret is the length from which a value in a query is hidden in the page. Our choice: not "1" or "true".
+	// minSecret is the length from which a value in the query of the URL counts as a possible secret, and is hidden in
+	// the output. Our choice, so that values like "1" and "true" stay.
 	minSecret = 6
 )
 
@@ -48,6 +56,8 @@ func unusable(err error) healthcheck.Result {
 // failure is the result for the error of a connection. It does not pass on the error's text, which has the local port
 // and words of the server. limit is the timeout to name, or 0.
 func failure(ctx context.Context, err error, limit time.Duration) healthcheck.Result {
+	// errno is 0 and op is nil if err has no such cause. The cases that blame this node or the check come first, so
+	// that they are never held against the application.
 	errno, _ := errors.AsType[syscall.Errno](err)
 	op, _ := errors.AsType[*net.OpError](err)
 	timedOut := op != nil && op.Timeout()
@@ -89,6 +99,7 @@ func certificateFault(err error) error {
 	return errors.New("the certificate is not trusted; set the check's ca to the file of its issuer")
 }
 
+// markup matches what a reader of an HTML page does not see: its head, styles, scripts and tags.
 var markup = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?is)<(?:head|style|script)\b.*?</(?:head|style|script)>|<[a-z/!?][^>]*>?`)
 })
@@ -97,7 +108,8 @@ var markup = sync.OnceValue(func() *regexp.Regexp {
 func pageSummary(page []byte, u *url.URL) string {
 	secrets := config.NewRedactor()
 	for part := range strings.SplitSeq(u.RawQuery, "&") {
-		if value := part[strings.IndexByte(part, '=')+1:]; len(value) >= minSecret {
+		value := part[strings.IndexByte(part, '=')+1:] // Without "=", it is the whole part.
+		if len(value) >= minSecret {
 			plain, _ := url.QueryUnescape(value) // It is "" after an error.
 			secrets.Learn(value)
 			secrets.Learn(plain)

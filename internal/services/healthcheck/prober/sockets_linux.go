@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// These are sets of TCP states. A connection whose client has given up is in CLOSE_WAIT.
+// These are sets of TCP states, with one bit for each. A connection whose client has given up is in CLOSE_WAIT.
 const (
 	listening = 1 << unix.BPF_TCP_LISTEN
 	connected = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_CLOSE_WAIT
@@ -36,7 +36,8 @@ type socket struct {
 type socketTable func(states uint32) ([]socket, error)
 
 // listSockets prefers sock_diag(7), with which the list of listening sockets does not depend on the number of
-// connections. A security policy may deny it, and a kernel may lack the module.
+// connections. A security policy may deny it, and a kernel may lack the module. It then reads /proc, unless the error
+// is only a shortage of descriptors or memory (platform.Unknown).
 func listSockets(states uint32) ([]socket, error) {
 	all, err := diagSockets(states)
 	if err != nil && !platform.Unknown(err) {
@@ -68,25 +69,16 @@ func ListeningOf(inodes map[uint32]bool) (all []netip.AddrPort, err error) {
 // diagSockets makes its own request, because netlink.SocketDiagTCP always asks for all states.
 func diagSockets(states uint32) (all []socket, err error) {
 	const requestSize, messageSize = 56, 72 // struct inet_diag_req_v2 and struct inet_diag_msg
-	for family, size := range map[byte]int{unix.AF_INET: 4, unix.AF_INET6: 16} {
+	for family, addressSize := range map[byte]int{unix.AF_INET: 4, unix.AF_INET6: 16} {
+		// The request sets sdiag_family, sdiag_protocol and idiag_states. The rest stays zero.
 		body := make([]byte, requestSize)
 		body[0], body[1] = family, unix.IPPROTO_TCP
 		binary.NativeEndian.PutUint32(body[4:], states)
 		request := nl.NewNetlinkRequest(nl.SOCK_DIAG_BY_FAMILY, unix.NLM_F_DUMP)
 		request.AddRawData(body)
-		endpoint := func(address, port []byte) netip.AddrPort {
-			a, _ := netip.AddrFromSlice(address[:size])
-			return netip.AddrPortFrom(a, binary.BigEndian.Uint16(port))
-		}
-		number := binary.NativeEndian.Uint32
 		err := request.ExecuteIter(unix.NETLINK_SOCK_DIAG, nl.SOCK_DIAG_BY_FAMILY, func(m []byte) bool {
 			if len(m) >= messageSize {
-				// The offsets are those of idiag_src, idiag_sport, idiag_dst, idiag_dport, idiag_rqueue, idiag_uid and
-				// idiag_inode, in this order; see sock_diag(7).
-				all = append(all, socket{
-					local: endpoint(m[8:], m[4:]), remote: endpoint(m[24:], m[6:]),
-					queued: number(m[56:]), uid: number(m[64:]), inode: number(m[68:]),
-				})
+				all = append(all, parseDiagMessage(m, addressSize))
 			}
 			return true
 		})
@@ -95,6 +87,25 @@ func diagSockets(states uint32) (all []socket, err error) {
 		}
 	}
 	return all, nil
+}
+
+// parseDiagMessage reads a whole struct inet_diag_msg; see sock_diag(7). addressSize is 4 or 16.
+func parseDiagMessage(m []byte, addressSize int) socket {
+	// These are the offsets of the fields, whose names begin with "idiag_".
+	const (
+		sport, dport       = 4, 6
+		src, dst           = 8, 24
+		rqueue, uid, inode = 56, 64, 68
+	)
+	endpoint := func(address, port []byte) netip.AddrPort {
+		a, _ := netip.AddrFromSlice(address[:addressSize]) // It accepts both sizes.
+		return netip.AddrPortFrom(a, binary.BigEndian.Uint16(port))
+	}
+	number := binary.NativeEndian.Uint32
+	return socket{
+		local: endpoint(m[src:], m[sport:]), remote: endpoint(m[dst:], m[dport:]),
+		queued: number(m[rqueue:]), uid: number(m[uid:]), inode: number(m[inode:]),
+	}
 }
 
 // procSockets reads the tables of proc_net(5).
@@ -106,7 +117,7 @@ func procSockets(states uint32) (all []socket, err error) {
 	for _, table := range []string{"tcp", "tcp6"} {
 		file, err := os.Open("/proc/net/" + table)
 		if table == "tcp6" && errors.Is(err, fs.ErrNotExist) {
-			break
+			break // The kernel has no IPv6.
 		}
 		if err != nil {
 			return nil, err
@@ -118,7 +129,7 @@ func procSockets(states uint32) (all []socket, err error) {
 			if len(f) < 10 || states&(1<<number(f[3], 16)) == 0 {
 				continue
 			}
-			local, _ := servers.ProcAddress(f[1])
+			local, _ := servers.ProcAddress(f[1]) // The kernel writes no malformed address.
 			remote, _ := servers.ProcAddress(f[2])
 			_, queued, _ := strings.Cut(f[4], ":")
 			all = append(all, socket{

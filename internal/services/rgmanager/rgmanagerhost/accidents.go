@@ -4,7 +4,8 @@
 // server would run beside the one that the cluster manages. What this file misses is still shown in the status.
 //
 // A trigger is a socket, timer or path unit. A claim is a unit that only the cluster may start. A transaction is a run
-// of the package manager.
+// of the package manager. The loop is the daemon's event loop, which owns its state. h.whenManaging runs a function
+// there, and fails while the daemon is not managing services yet.
 
 package rgmanagerhost
 
@@ -38,6 +39,7 @@ type unitActivity struct {
 	pending rivals.Activity
 }
 
+// note records a change of a unit, and the transaction that is running at that moment.
 func (x *unitActivity) note(unit string, started bool) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -61,7 +63,8 @@ func (x *unitActivity) takePending() rivals.Activity {
 	return a
 }
 
-// watchClaimedUnits takes the claims of the present configuration, and begins to watch when the first one has a unit.
+// watchClaimedUnits takes the claims of the present configuration. It keeps those of the resource type systemd, which
+// are marked as Required and have exactly one unit. The watch begins with the first such claim, and ends with h.ctx.
 func (h *daemonHost) watchClaimedUnits(claims []rivals.Claim) {
 	h.queries.units = slices.DeleteFunc(slices.Clone(claims), func(c rivals.Claim) bool { return !c.Required })
 	if len(h.queries.units) == 0 || !systemd.Running() {
@@ -80,6 +83,7 @@ func (h *daemonHost) watchClaimedUnits(claims []rivals.Claim) {
 	})
 }
 
+// followActivity undoes the accidents after each change, as soon as no transaction is running.
 func (h *daemonHost) followActivity(x *unitActivity) {
 	for {
 		select {
@@ -97,11 +101,12 @@ func (h *daemonHost) followActivity(x *unitActivity) {
 	}
 }
 
-// undoAccidents runs outside the loop.
+// undoAccidents stops and disables the claimed units that a transaction may have touched, and those that were started
+// here while their services run on other nodes. It waits for systemctl, so it must not run in the loop.
 func (h *daemonHost) undoAccidents(a rivals.Activity) {
 	var claims []rivals.Claim
-	var name string
-	err := h.whenManaging(h.ctx, func() error { claims, name = h.queries.units, h.Name(); return nil })
+	var node string
+	err := h.whenManaging(h.ctx, func() error { claims, node = h.queries.units, h.Name(); return nil })
 	if err != nil {
 		return
 	}
@@ -110,24 +115,27 @@ func (h *daemonHost) undoAccidents(a rivals.Activity) {
 		cause = "a package transaction (" + a.Transaction + ")"
 	}
 	for _, c := range claims {
+		unit := c.Units[0] // It is the only one.
+		// TakeOverAgain asks this again just before it stops the unit, in case a service has moved here meanwhile.
 		elsewhere := func() bool { return h.holdsForAll(c.Services, (*executor.Core).RunsElsewhere) }
 		updated := a.Transaction != "" && h.holdsForAll(c.Services, (*executor.Core).Manages)
-		started := slices.Contains(a.Started, c.Units[0]) && elsewhere()
+		started := slices.Contains(a.Started, unit) && elsewhere()
 		if !updated && !started {
 			continue
 		}
-		steps, err := h.preflightNode(h.d.Conf(), name, &h.runs.runner).TakeOverAgain(h.ctx, c, a, elsewhere)
+		steps, err := h.preflightNode(h.d.Conf(), node, &h.runs.runner).TakeOverAgain(h.ctx, c, a, elsewhere)
 		for _, step := range steps {
-			h.d.Warnf("Taking %s over again after %s: %s", c.Units[0], cause, step)
+			h.d.Warnf("Taking %s over again after %s: %s", unit, cause, step)
 		}
 		if err != nil {
-			h.d.Warnf("Cannot keep %s from running outside the cluster: %v", c.Units[0], err)
+			h.d.Warnf("Cannot keep %s from running outside the cluster: %v", unit, err)
 		}
 		h.d.Loop.Post(h.scheduleInspection)
 	}
 }
 
-// holdsForAll asks the core about some services, from outside the loop.
+// holdsForAll reports whether test is true for all the services. It is false if the loop cannot be asked, and must not
+// be called from there.
 func (h *daemonHost) holdsForAll(services []string, test func(*executor.Core, string) bool) bool {
 	var holds bool
 	err := h.whenManaging(h.ctx, func() error {

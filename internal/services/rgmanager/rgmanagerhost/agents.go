@@ -1,5 +1,8 @@
 //go:build linux
 
+// This file runs the resource agents that rgmanager's core asks for. The core decides in the daemon's event loop. Each
+// agent runs in a goroutine of its own, and posts its result back to that loop.
+
 package rgmanagerhost
 
 import (
@@ -17,9 +20,8 @@ import (
 	"github.com/haobox/haobox/internal/services/rgmanager"
 )
 
-// agentLookupTTL is how long after it was put into the agent directory an agent of
-// an administrator may wait until it is used in the place of ours. Our choice: the
-// checks of a moment look for it once.
+// agentLookupTTL is how long the lookup of an agent is cached. An agent that an administrator puts into the agent
+// directory replaces ours after that time at the latest. Our choice: a burst of checks needs only one lookup.
 const agentLookupTTL = time.Second
 
 // NativeAgents makes our own agents, by resource type.
@@ -43,8 +45,8 @@ type agentRuns struct {
 	running sync.WaitGroup
 }
 
-// Agent makes the job at once, because the resource tree is the core's and must not be read
-// while the core steps.
+// Agent prepares the run of an agent, and returns the function that starts it. Both are called in the event loop. The
+// job is built here, because the resource tree belongs to the core, and no other goroutine may read it.
 func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 	j := resourceexec.FromCall(a.Call, resource.AgentDir)
 	j.ExpectFailure = j.ExpectFailure || a.FailureExpected
@@ -53,9 +55,12 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 	j.ToleratePauses(h.Conf())
 	h.announceRecovery(a, j)
 	subject := prober.ResourceOf(a.Call.Node)
+	// Tell the agent if the previous owner of the service is proven to be off.
 	if a.ProvenOffOwner != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)
 	}
+	// The start of a script may succeed although nothing runs. After a change of the configuration, runAgent confirms
+	// it with this status check.
 	var status *resourceexec.Job
 	if j.Action == "start" && j.Type == "script" {
 		check := resource.Call{
@@ -65,25 +70,29 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 	}
 	return func(ended func(executor.AgentEnded)) (kill func()) {
 		ctx, cancel := context.WithCancel(h.runs.ctx)
-		done := func() {}
-		if j.Action != "status" && j.Action != resource.ActionFollowers { // checks come in bursts, also at rest
-			done = h.d.Busy()
+		// Busy lets the daemon use more threads while many agents run. Checks do not count, because they come in
+		// bursts even in an idle cluster.
+		endBusy := func() {}
+		if j.Action != "status" && j.Action != resource.ActionFollowers {
+			endBusy = h.d.Busy()
 		}
 		h.runs.running.Go(func() {
 			defer cancel()
+			// If this process was paused since the core decided, the cluster may have gone on without it. The core
+			// then gets the agent back, instead of a call of ended.
 			if h.MustDefer(a) {
-				h.d.Loop.Post(func() { done(); h.Requeue(a.ID) })
+				h.d.Loop.Post(func() { endBusy(); h.Requeue(a.ID) })
 				return
 			}
 			if j.Action == "stop" {
-				go h.reportProgress(ctx, subject)
+				go h.reportProgress(ctx, subject) // It ends with the cancel above.
 			}
 			if j.Action == "stop" || j.Action == resource.ActionDemote {
 				j.OnProgress = func() { h.d.Loop.Post(func() { h.Step(executor.StopProgressed{}) }) }
 			}
 			res := h.runAgent(ctx, a.Service, j, status)
 			h.d.Loop.Post(func() {
-				done()
+				endBusy()
 				h.metrics.observeAgent(j.Type, j.Action, res)
 				h.explainAgent(a, j, res)
 				ended(executor.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason,
@@ -110,6 +119,6 @@ func (h *daemonHost) endAgents() {
 	}
 }
 
-// closeLimit is how long the end of agents is waited for at the end of the
-// daemon: somewhat more than package resourceexec waits after its SIGKILL.
+// closeLimit is how long an exiting daemon waits for its agents. It is somewhat longer than package resourceexec waits
+// after its SIGKILL.
 const closeLimit = 3 * time.Second

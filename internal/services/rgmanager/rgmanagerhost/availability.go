@@ -28,11 +28,11 @@ import (
 
 // These limits of the observer are all ours.
 const (
-	// sweepPause is the least time between two looks at all services, for every ten of them. A service whose record
-	// changes is looked at at once.
+	// sweepPause is the least time between two sweeps, for every ten services. A service whose record changes does
+	// not have to wait for a sweep.
 	sweepPause = 5 * time.Millisecond
 	// saveDelay collects changes for one write, and saveAtRest is the time between two writes without a change. Both
-	// are taken once more for each bytesPerDelay of the file. A power loss makes that much time unknown.
+	// are multiplied by 1 + file size/bytesPerDelay. A power loss loses the records of that much time.
 	saveDelay, saveAtRest = time.Second, time.Minute
 	bytesPerDelay         = 128 << 10
 	// lastSaveLimit is how long the end of the daemon waits for the disk.
@@ -41,7 +41,7 @@ const (
 	maxObservedBytes = 128 << 20
 )
 
-// observer feeds an availability.Recorder from the loop, and saves it beside the loop.
+// observer feeds an availability.Recorder from the loop, and saves it in a goroutine of its own.
 // The core only hears which services have never run here, and decides nothing on that.
 type observer struct {
 	d         *daemon.Daemon
@@ -54,13 +54,16 @@ type observer struct {
 	mu       sync.Mutex
 	recorder *availability.Recorder
 
-	// changed has the services whose records have changed in this step. From here on, the fields are the loop's.
+	// The remaining fields belong to the loop. changed has the services whose records have changed in this step. The
+	// daemon adds them, and stepped empties it.
 	changed   map[string]bool
 	nextSweep time.Time
-	// neverRan is the recorder's list as of the last sweep.
+	// neverRan has the services that have never run here, as of the last sweep.
 	neverRan []string
 }
 
+// startObserver loads the saved records in the background, and keeps saving until the daemon stops. Observations may
+// begin before the load has ended, because the recorder keeps them apart from the loaded ones.
 func startObserver(d *daemon.Daemon) *observer {
 	now := d.Env.Clock.Now()
 	o := &observer{
@@ -93,7 +96,7 @@ func (o *observer) withRecorder(f func(*availability.Recorder)) {
 }
 
 // stepped records what the core sees after a step. It reports whether neverRan has changed.
-func (o *observer) stepped(core *executor.Core) (news bool) {
+func (o *observer) stepped(core *executor.Core) (neverRanChanged bool) {
 	now := o.d.Env.Clock.Now()
 	if !core.CanObserve() {
 		return false
@@ -102,9 +105,11 @@ func (o *observer) stepped(core *executor.Core) (news bool) {
 		if !now.Before(o.nextSweep) {
 			r.ObserveAll(core.ObserveAll(), core.Ready())
 			names := r.NeverRan()
-			news = !slices.Equal(names, o.neverRan)
+			neverRanChanged = !slices.Equal(names, o.neverRan)
 			o.neverRan = names
-			o.nextSweep = now.Add(min(time.Duration(core.RecordCount()/10)*sweepPause, availability.MaxGap/2))
+			// The recorder counts a gap of more than MaxGap as unobserved, so the pause stays well below that.
+			pause := min(time.Duration(core.RecordCount()/10)*sweepPause, availability.MaxGap/2)
+			o.nextSweep = now.Add(pause)
 			return
 		}
 		for name := range o.changed {
@@ -114,12 +119,13 @@ func (o *observer) stepped(core *executor.Core) (news bool) {
 		}
 	})
 	if len(o.changed) > 0 {
-		o.changed = map[string]bool{} // A cleared map would stay as slow as it was large.
+		o.changed = map[string]bool{} // clear would keep its size, and slow down every later range over it.
 	}
-	return news
+	return neverRanChanged
 }
 
-// noteEngine takes an event before the core does.
+// noteEngine records the nodes that have left or joined. It is called before the core gets the event. A lost node
+// counts as silent since before corosync began to wait for it.
 func (o *observer) noteEngine(ev cluster.Event) {
 	m, is := ev.(cluster.Membership)
 	if !is {
@@ -137,7 +143,7 @@ func (o *observer) noteEngine(ev cluster.Event) {
 	})
 }
 
-// noteFenced takes the time at which a hypervisor has seen a node go off.
+// noteFenced records the loss of a node at the time at which a hypervisor has seen it go off, if there is one.
 func (o *observer) noteFenced(n api.FenceNode) {
 	if n.ProvenOffAt != 0 {
 		ago := o.d.Env.Clock.Now().Sub(time.UnixMilli(n.ProvenOffAt))
@@ -151,7 +157,8 @@ func (o *observer) noteCheck(service string, ago time.Duration) {
 	o.withRecorder(func(r *availability.Recorder) { r.CheckFailed(service, ago) })
 }
 
-// answer also works before the daemon has joined the cluster.
+// answer serves the records of the service that the query names. It also works before the daemon has joined the
+// cluster.
 func (o *observer) answer(req *http.Request) (out any, _ error) {
 	o.withRecorder(func(r *availability.Recorder) { out = r.Of(req.URL.Query().Get("service")) })
 	return out, nil
@@ -173,11 +180,11 @@ func (o *observer) load() error {
 
 // keepSaving returns after the write that follows the closing of ending.
 func (o *observer) keepSaving(ending <-chan struct{}) {
-	times := time.Duration(1) // A larger file is written less often.
+	factor := time.Duration(1) // A larger file is written less often.
 	failing := false
 	for last := false; !last; {
-		o.wait(times*saveAtRest, ending, o.unsaved)
-		last = o.wait(times*saveDelay, ending, nil)
+		o.wait(factor*saveAtRest, ending, o.unsaved)
+		last = o.wait(factor*saveDelay, ending, nil)
 		var saved availability.Saved
 		o.withRecorder(func(r *availability.Recorder) { saved = r.Save() })
 		text, _ := json.Marshal(saved)                   // It has only strings and integers.
@@ -186,7 +193,7 @@ func (o *observer) keepSaving(ending <-chan struct{}) {
 		if err != nil && !failing {
 			o.d.Warnf("save the availability records: %v; retrying in the background", err)
 		}
-		times = time.Duration(1 + len(text)/bytesPerDelay)
+		factor = time.Duration(1 + len(text)/bytesPerDelay)
 		failing = err != nil
 	}
 }

@@ -19,13 +19,16 @@ import (
 	"github.com/haobox/haobox/internal/services/state"
 )
 
-// This file makes the events of rgmanager out of what the core says, and publishes each of them once. Nothing goes
-// back to the core.
+// This file turns what the core (the state machine of package executor) reports into events for the history, the
+// alerts and the metrics, and publishes each of them once. Nothing goes back to the core. An "instance" is one node's
+// copy of a service that runs on several nodes.
 //
 // Every node sees the same changes, but an alert must be sent only once. So each event says whether this node is its
 // "reporter", the one that sends the alert.
 
-// publishTransition publishes that a service has another state.
+// publishTransition publishes a change of a service. Two kinds of transition send no alert: the repeated failure of an
+// instance, and the start of a service with a health check. That service stays in h.unproven until the check passes,
+// and publishFirstPass then sends the alert.
 func (h *daemonHost) publishTransition(c executor.Changed) {
 	if c.Old.State == c.New.State {
 		h.publishRepair(c)
@@ -40,8 +43,8 @@ func (h *daemonHost) publishTransition(c executor.Changed) {
 		addOwner(&e, c, st)
 		// Every node keeps the filter up to date, because any of them may become the reporter.
 		repeated := h.retries.note(e, st.Services)
-		g := (&api.Status{Services: st.Services}).Service(e.Service)
-		hasCheck := g != nil && g.Health.Check != ""
+		service := serviceNamed(st.Services, e.Service)
+		hasCheck := service != nil && service.Health.Check != ""
 		awaitsPass := hasCheck && c.New.State == api.ServiceStarted
 		if awaitsPass {
 			h.unproven[e.Service] = true
@@ -51,6 +54,11 @@ func (h *daemonHost) publishTransition(c executor.Changed) {
 		}
 	}
 	h.d.Events.Publish(e)
+}
+
+// serviceNamed returns the service with a full name, or nil.
+func serviceNamed(services []api.Service, name string) *api.Service {
+	return (&api.Status{Services: services}).Service(name)
 }
 
 // sendsAlerts reports whether events may become alerts. Until the daemon is ready, it only learns what the others
@@ -67,8 +75,8 @@ func (h *daemonHost) publishFirstPass(c executor.Changed) {
 	}
 }
 
-// publishRepair publishes a failure after which a service is still started. One that repeats is a problem, which has
-// its own alert, and so is a failing health check.
+// publishRepair publishes a failure that was repaired in place, so that the service is still started. It leaves out
+// failures that keep repeating, and a failing health check, because those have alerts of their own.
 func (h *daemonHost) publishRepair(c executor.Changed) {
 	if c.Old.Failures == c.New.Failures || c.New.HealthState == api.HealthFailing {
 		return
@@ -77,23 +85,23 @@ func (h *daemonHost) publishRepair(c executor.Changed) {
 		return
 	}
 	st := h.Core().Status()
-	g := (&api.Status{Services: st.Services}).Service(c.New.Name)
-	if g == nil || g.Failures.Repeating {
+	service := serviceNamed(st.Services, c.New.Name)
+	if service == nil || service.Failures.Repeating {
 		return
 	}
-	if c.New.State == api.ServiceStarted && g.State == api.ServiceStarted {
-		e := api.Event{Time: h.Now(), Kind: api.EventServiceRepaired, Service: g.Name}
+	if c.New.State == api.ServiceStarted && service.State == api.ServiceStarted {
+		e := api.Event{Time: h.Now(), Kind: api.EventServiceRepaired, Service: service.Name}
 		addOwner(&e, c, st)
 		h.d.Events.Publish(e)
 	}
 }
 
-// retryFilter has the instances that a failure has stopped, and whose alert for that is out. The zero value is ready
+// retryFilter has the instances that a failure has stopped, and whose alert has been sent. The zero value is ready
 // for use.
 type retryFilter map[string]bool
 
 // note updates the filter with an event, and reports whether that is only another failed attempt of such an instance.
-// A ping makes one every few seconds.
+// The instance of a ping resource is retried every few seconds, and must not send an alert each time.
 func (f *retryFilter) note(e api.Event, services []api.Service) (repeated bool) {
 	to := e.Transition.To
 	if to != api.ServiceStopped && to != api.ServiceRecoverable {
@@ -101,11 +109,12 @@ func (f *retryFilter) note(e api.Event, services []api.Service) (repeated bool) 
 		return false
 	}
 	repeated = (*f)[e.Service]
-	g := (&api.Status{Services: services}).Service(e.Service)
-	if g == nil || to != api.ServiceStopped {
+	service := serviceNamed(services, e.Service)
+	if service == nil || to != api.ServiceStopped {
 		return repeated
 	}
-	if g.InstanceOf != "" && g.Reason != "" {
+	isFailedInstance := service.InstanceOf != "" && service.Reason != ""
+	if isFailedInstance {
 		if *f == nil {
 			*f = retryFilter{}
 		}
@@ -145,16 +154,20 @@ func addOwner(e *api.Event, c executor.Changed, st executor.Status) {
 	}
 }
 
-// publishDecisions publishes the decisions and the finished moves of a step.
+// publishDecisions publishes the core's decisions and the finished moves since the last call. h.published marks how
+// far that call has come.
 func (h *daemonHost) publishDecisions() {
 	var decisions []state.Decision
 	decisions, h.published = h.Core().Since(h.published)
 	if len(decisions) > 0 || len(h.moves.finished) > 0 {
 		events := h.decisionEvents(decisions)
-		h.d.Events.Publish(append(events, h.moves.takeEvents(h.Now(), h.Core().TimeOfDay, events, h.Conf())...)...)
+		moved := h.moves.takeEvents(h.Now(), h.Core().TimeOfDay, events, h.Conf())
+		h.d.Events.Publish(append(events, moved...)...)
 	}
 }
 
+// decisionEvents returns an event for each decision. Its ID is made from the replicated time, so that it is the same
+// on all nodes, but its Time is by this node's clock.
 func (h *daemonHost) decisionEvents(all []state.Decision) []api.Event {
 	events := make([]api.Event, len(all))
 	for i, d := range h.decisions(all) {
@@ -184,7 +197,8 @@ func (m *moveTracker) step(c executor.Changed, away func(cluster.NodeID) bool) {
 	if c.Old.State == c.New.State && c.Old.Owner == c.New.Owner {
 		return
 	}
-	// Only a successor starts a service that was not stopped. Its claim may come before the owner is missed.
+	// A service goes from started straight to starting on another node only if that node takes it over from a lost
+	// owner. This node may see that before it has noticed the loss itself.
 	skipsStop := c.Old.State == api.ServiceStarted && c.New.State == api.ServiceStarting
 	claimed := skipsStop && c.Old.Owner != c.New.Owner
 	untracked := c.Old.Owner != 0 && m.from[name] == 0
@@ -203,8 +217,8 @@ func (m *moveTracker) step(c executor.Changed, away func(cluster.NodeID) bool) {
 	}
 }
 
-// takeEvents returns the events of the moves that have finished since the last call. decided holds the decisions since
-// then, which may say how a service was started.
+// takeEvents returns the events of the moves that have finished since the last call. decided holds the events of the
+// decisions since then, which may say how a service was started. All of them have a Decision.
 func (m *moveTracker) takeEvents(
 	now time.Time, timeOfDay func(int64) time.Time, decided []api.Event, conf *config.Config,
 ) (events []api.Event) {
@@ -217,7 +231,8 @@ func (m *moveTracker) takeEvents(
 			ID:   fmt.Sprint(x.StateChangedAt, "/", x.Owner),
 			Node: api.NodeName(conf, x.from), Service: x.Name, To: api.NodeName(conf, x.Owner),
 		}
-		if now.Sub(e.Time).Abs() < 2*time.Second { // Transition was cut to a second
+		// StateChangedAt has only whole seconds. For a move that has just finished, the clock is more precise.
+		if now.Sub(e.Time).Abs() < 2*time.Second {
 			e.Time = now.UTC()
 		}
 		i := slices.IndexFunc(decided, func(d api.Event) bool {

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file answers requests for forecasts: what rgmanager would decide after some event. The handlers take a snapshot
+// of the state in the daemon's event loop (whenManaging), and compute on that copy outside it, so that a forecast does
+// not delay a real decision.
+
 package rgmanagerhost
 
 import (
@@ -23,7 +27,8 @@ type forecasts struct {
 	forecaster state.Forecaster
 }
 
-// forecast answers what would become of the services after each of some departures. The loop only takes a snapshot.
+// forecast answers what would become of the services after each of some departures. A departure is the failure, the
+// orderly leave or the standby of some nodes. The result is keyed by the text of each departure.
 func (h *daemonHost) forecast(ctx context.Context, in *api.ForecastRequest) (any, error) {
 	h.forecasts.mu.Lock()
 	defer h.forecasts.mu.Unlock()
@@ -46,7 +51,7 @@ func (h *daemonHost) forecast(ctx context.Context, in *api.ForecastRequest) (any
 	return all, nil
 }
 
-// forecastChange answers what a new configuration would do to the services. The loop only takes a snapshot.
+// forecastChange answers what a new configuration would do to the services.
 func (h *daemonHost) forecastChange(ctx context.Context, in *api.ChangeForecastRequest) (any, error) {
 	doc, err := config.Parse("the new configuration", []byte(in.Config))
 	if err != nil {
@@ -67,7 +72,8 @@ func (h *daemonHost) forecastChange(ctx context.Context, in *api.ChangeForecastR
 		return nil, err
 	}
 	withServices := func(c *config.Config) executor.Config {
-		set, _ := c.Services(h.rules.Clone()) // The activation logs what is left out.
+		// Invalid resources are left out, as they would be by the real change, which also logs them.
+		set, _ := c.Services(h.rules.Clone())
 		return executor.Config{Config: c, Set: set}
 	}
 	old, next := withServices(h.d.Conf()), withServices(config.Decode(doc))

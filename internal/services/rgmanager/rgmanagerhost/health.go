@@ -18,20 +18,22 @@ import (
 
 // This file assesses the health of the cluster regularly and after each change, as "haobox status" would. The result
 // is a page, which feeds the metrics. A problem that begins or ends between two pages is published as an event.
+// The "loop" is the one goroutine that may use the core.
 
 // These say how often the cluster is assessed. All are our choice.
 const (
 	// settlePause comes after a change. It keeps the assessment out of a failover, and takes many changes at once.
 	settlePause = time.Second
-	// At rest, the pause is statuspage.AlertDelay. Both are taken once more for each servicesPerPause
-	// services: 10,000 of them hold up the loop for about 30 ms.
+	// servicesPerPause makes a large cluster assess itself less often, because 10,000 services hold up the loop for
+	// about 30 ms. settlePause and the pause at rest (statuspage.AlertDelay) are multiplied by
+	// 1 + services/servicesPerPause.
 	servicesPerPause = 2500
 )
 
-// healthWatch has package statuspage assess the cluster, beside the loop.
+// healthWatch has package statuspage assess the cluster, in the goroutine of watchHealth.
 type healthWatch struct {
 	changed  chan struct{}      // has an element if something has happened since the last page
-	requests chan chan struct{} // takes a channel to close after the next page, between two assessments
+	requests chan chan struct{} // is read only between assessments; each element is closed after the next page
 	page     atomic.Pointer[statuspage.Page]
 }
 
@@ -48,6 +50,7 @@ func (h *healthWatch) invalidate() {
 }
 
 // latest returns a new page if there is one within daemonLimit, or else the last one. It is nil before the first.
+// It does not wait if watchHealth is busy.
 func (h *healthWatch) latest(ctx context.Context) *statuspage.Page {
 	ctx, cancel := context.WithTimeout(ctx, daemonLimit)
 	defer cancel()
@@ -58,14 +61,16 @@ func (h *healthWatch) latest(ctx context.Context) *statuspage.Page {
 		case <-done:
 		case <-ctx.Done():
 		}
-	default: // an assessment is under way
+	default: // watchHealth is assessing, or waiting for a change to settle.
 	}
 	return h.page.Load()
 }
 
 // watchHealth assesses the cluster until the daemon ends.
 func (h *daemonHost) watchHealth() {
-	health, clock, memory := h.health, h.d.Env.Clock, daemon.ReadProblems(h.d.Env)
+	health, clock := h.health, h.d.Env.Clock
+	// memory has when each problem began, and whether it was announced. It survives a restart of the daemon.
+	memory := daemon.ReadProblems(h.d.Env)
 	var requested chan struct{} // A caller of latest waits on it for the next page.
 	for h.ctx.Err() == nil {
 		var services int
@@ -74,31 +79,32 @@ func (h *daemonHost) watchHealth() {
 			close(requested)
 			requested = nil
 		}
-		times := time.Duration(1 + services/servicesPerPause)
-		beat, stop := clock.After(times * statuspage.AlertDelay)
+		factor := time.Duration(1 + services/servicesPerPause)
+		due, stop := clock.After(factor * statuspage.AlertDelay)
 		select {
 		case <-health.changed:
-			_ = clock.Sleep(h.ctx, times*settlePause) // It fails only when the daemon ends, and so does the loop.
+			_ = clock.Sleep(h.ctx, factor*settlePause) // It fails only when the daemon ends, and so does the loop.
 		case requested = <-health.requests:
-		case <-beat:
+		case <-due:
 		case <-h.ctx.Done():
 		}
 		stop()
 	}
 }
 
-// updateHealthPage makes a page, publishes the problems that began or ended, and saves what must be remembered.
+// updateHealthPage makes a page, publishes the problems that began or ended, and saves what must be remembered. It
+// returns the new memory, and the number of services.
 func (h *daemonHost) updateHealthPage(memory statuspage.Memory) (next statuspage.Memory, services int) {
 	select {
 	case <-h.health.changed: // this page will have it
 	default:
 	}
-	f, _ := daemon.GatherFacts(h.ctx, h.d.Env, engineStatusLimit, h.ownStatus) // ownStatus returns no error.
+	facts, _ := daemon.GatherFacts(h.ctx, h.d.Env, engineStatusLimit, h.ownStatus) // ownStatus returns no error.
 	if h.ctx.Err() != nil {
 		return memory, 0
 	}
-	p := statuspage.Judge(f)
-	next, events := memory.Step(f, p)
+	p := statuspage.Judge(facts)
+	next, events := memory.Step(facts, p)
 	services = len(p.Services)
 	p.Services = nil // the metrics do not need them
 	h.health.page.Store(p)
@@ -112,7 +118,9 @@ func (h *daemonHost) updateHealthPage(memory statuspage.Memory) (next statuspage
 	return next, services
 }
 
-// ownStatus is status.Ask without the socket. Thousands of services would cost more to encode than to assess.
+// ownStatus returns the status that a client would get, but without the socket: thousands of services would cost more
+// to encode than to assess. If the core cannot answer, it returns what the engine knows. The errors of the two go into
+// the fields RGManager and Engine, so its own error is always nil.
 func (h *daemonHost) ownStatus() (a daemon.NodeStatus, _ error) {
 	a.Status, a.RGManager = h.clusterStatus(h.ctx)
 	if a.RGManager == nil {
@@ -180,22 +188,22 @@ func healthMetrics(page *unixhttp.Metrics, p *statuspage.Page) {
 // servingMetrics adds whether the services serve.
 func servingMetrics(p *unixhttp.Metrics, services []api.Service) {
 	p.Family("haobox_service_has_health_check", "Whether a service has a health check.")
-	for _, g := range services {
-		p.Sample(g.Health.Check != "", "service", g.Name)
+	for _, s := range services {
+		p.Sample(s.Health.Check != "", "service", s.Name)
 	}
 	p.Family("haobox_service_healthy", "Whether a service is known to serve, by its health check or its sockets. "+
 		"A service that has neither is left out.")
-	for _, g := range services {
-		s := statuspage.ServingOf(&g)
-		observable := s.Check != "" || len(g.Health.Ports) > 0
-		if observable || s.State != api.HealthUnknown {
-			p.Sample(s.State == api.HealthPassing && g.State == api.ServiceStarted, "service", g.Name)
+	for _, s := range services {
+		serving := statuspage.ServingOf(&s)
+		observable := serving.Check != "" || len(s.Health.Ports) > 0
+		if observable || serving.State != api.HealthUnknown {
+			p.Sample(serving.State == api.HealthPassing && s.State == api.ServiceStarted, "service", s.Name)
 		}
 	}
 	p.Family("haobox_service_reachable", "Whether other nodes reach the port of a service, if they have tried.")
-	for _, g := range services {
-		if g.Health.Peer == api.HealthPassing || g.Health.Peer == api.HealthFailing {
-			p.Sample(g.Health.Peer == api.HealthPassing, "service", g.Name)
+	for _, s := range services {
+		if s.Health.Peer == api.HealthPassing || s.Health.Peer == api.HealthFailing {
+			p.Sample(s.Health.Peer == api.HealthPassing, "service", s.Name)
 		}
 	}
 }

@@ -11,12 +11,15 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// shownDecisions keeps the history of a cluster of 32 nodes within the size of an
-// answer. Our choice.
+// This file serves the decisions about services, which say what became of each and why, and a stream of notices of
+// change. The core has only the recent decisions; older ones are in the event log. The "loop" is the one goroutine
+// that may use the core.
+
+// shownDecisions is how many decisions an answer has at most. Our choice: even with 32 nodes, they fit into its size
+// limit.
 const shownDecisions = 500
 
-// withSavedDecisions adds the decisions that only the history has to those of the core. service is ""
-// for all.
+// withSavedDecisions merges live, the decisions of the core, with those in the event log. service is "" for all.
 func (h *daemonHost) withSavedDecisions(
 	ctx context.Context, service string, live []api.Event,
 ) ([]api.Decision, error) {
@@ -44,6 +47,7 @@ func (h *daemonHost) history(r *http.Request) (any, error) {
 func (h *daemonHost) changes(w http.ResponseWriter, r *http.Request) {
 	write := unixhttp.Stream(w)
 	for {
+		// Take the channel before the write, so that no change after the write is missed. All readers share it.
 		var next chan struct{}
 		err := h.d.Loop.Do(r.Context(), func() {
 			if h.nextChange == nil {
@@ -65,8 +69,8 @@ func (h *daemonHost) changes(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// announceChange runs in the loop after each event of the engine: nothing else
-// changes the replicated state.
+// announceChange wakes all streams of changes. It runs in the loop after each event of the engine, because nothing
+// else changes the replicated state.
 func (h *daemonHost) announceChange() {
 	if h.nextChange != nil {
 		close(h.nextChange)

@@ -40,8 +40,8 @@ const (
 	// engineLimit is how long the start waits for corosync. Our choice: a boot may
 	// take that long; systemd starts the daemon again.
 	engineLimit = 10 * time.Minute
-	// refreshEvery is how often the daemon looks for a configuration that another daemon has activated. Our choice:
-	// ticks come more often with a short token.
+	// refreshEvery is the least time between two calls of refresh. Our choice. The ticks of the core trigger them, and
+	// those come more often if the token timeout is short.
 	refreshEvery = time.Second
 	// maxSavedBytes bounds the file of the services that run here. Our choice: 16,000 services of 63 bytes.
 	maxSavedBytes = 4 << 20
@@ -49,8 +49,9 @@ const (
 	Unit = "haobox-rgmanager.service"
 )
 
-// daemonHost is the World of rgmanager on a real host, together with the daemon that runs in it. All fields belong to
-// the loop.
+// daemonHost implements rgmanager.World, the daemon's interface to its surroundings, on a real host. It embeds that
+// daemon, which wraps the core. d has what all daemons of haobox share, such as the loop, the log and the
+// configuration. All fields belong to the loop.
 type daemonHost struct {
 	*rgmanager.Daemon
 	d   *daemon.Daemon
@@ -80,11 +81,11 @@ type daemonHost struct {
 	readiness   readinessWatch
 	checks      *healthcheck.Monitor
 
-	// resetDue is what the core was last told about the watchdog.
+	// resetDue says that the core was told that the watchdog is about to reset this node.
 	resetDue bool
 	// ready says that the daemon has been a working member, and has told systemd so.
 	ready bool
-	// unproven has the started services whose alert for that waits until their health check passes.
+	// unproven has the started services whose alert about the start is held back until their health check passes.
 	unproven map[string]bool
 	// unsaved is the list of services that could not be written for the next process, or nil.
 	unsaved []api.SavedService
@@ -147,7 +148,8 @@ func (h *daemonHost) start(ctx context.Context) error {
 	return nil
 }
 
-// connect waits beside the loop for the cluster engine and for SBD, and then has the loop join the cluster.
+// connect waits beside the loop for the cluster engine and, if this node is fenced through SBD (a shared disk and a
+// watchdog), for that daemon. It then has the loop join the cluster.
 func (h *daemonHost) connect(ctx context.Context) {
 	e, err := h.d.OpenEngine(ctx, engineLimit)
 	if err == nil && h.awaitSBD(ctx, e.Local().Name) != nil {
@@ -172,7 +174,7 @@ func (h *daemonHost) join(e cluster.Engine) error {
 		return fmt.Errorf("remove the record that no service is running on this node: %w", err)
 	}
 	var saved []api.SavedService
-	if !h.o.StrictExit {
+	if !h.o.StrictExit { // With StrictExit, no service outlives the process that has started it.
 		saved = h.loadServices()
 		if daemon.SavedServicesOutdated(h.d.Env.FS) {
 			// The last process could not write the list, and has marked it as outdated. refresh writes it again, which
@@ -188,13 +190,15 @@ func (h *daemonHost) join(e cluster.Engine) error {
 	h.SetAttributes(h.loadAdoptedAttributes())
 	h.SetBoot(h.loadBoot())
 	h.checkReset()
-	h.Step(executor.ReadinessChecked{Checking: true}) // It waits for Start, and so comes before the join.
+	// This tells the core that the checks of what this node lacks for its services have begun. The event is queued
+	// until Start, so the core has it before it joins.
+	h.Step(executor.ReadinessChecked{Checking: true})
 	if err := h.Start(saved); err != nil {
 		return err
 	}
 	checkGuards := h.startGuardWatch()
 	h.d.OnReload(func(*config.Config) { h.Reload(); h.scheduleInspection(); checkGuards() })
-	h.d.StayResident()
+	h.d.StayResident() // It locks the program in memory if the storage may pause.
 	h.scheduleInspection()
 	h.After(startPatience, h.endStartIfWaiting)
 	go h.readOutputs()
@@ -236,8 +240,8 @@ func (h *daemonHost) refresh() {
 	h.writeSettings()
 }
 
-// loadRules asks the agents of this host for their metadata; ours are known
-// without.
+// loadRules returns the resource types. It asks the agents that are installed on this host for their metadata. The
+// types of haobox's own agents are built in.
 func (h *daemonHost) loadRules() resource.Rules {
 	rules, err := resource.LoadRules(h.ctx, h.d.Env.FS, h.d.Env.Runner, resource.AgentDir, func(x resource.Message) {
 		if x.Kind == resource.KindError || x.Kind == resource.KindWarning {
@@ -320,7 +324,9 @@ func (h *daemonHost) Do(a executor.Action) {
 	case executor.Query:
 		h.onQuery(a)
 	case executor.HardDown:
-		h.d.Watchdog.Disable() // The loop waits here, and only this process knows that the node must go down.
+		// The loop blocks from here on. systemd's watchdog must not restart the process, because only this one knows
+		// that the node must go down.
+		h.d.Watchdog.Disable()
 		if a.Fence {
 			h.evict(a.Reason)
 		}
@@ -333,7 +339,7 @@ func (h *daemonHost) Do(a executor.Action) {
 func (h *daemonHost) evict(reason string) {
 	admin, can := h.engine.(cluster.Admin)
 	if !can {
-		return
+		return // The caller takes the node down without waiting.
 	}
 	totem := h.Conf().Totem
 	limit := totem.Token + totem.Consensus + fencingLimit
@@ -341,22 +347,25 @@ func (h *daemonHost) evict(reason string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(h.ctx), limit)
 	defer cancel()
 	_ = admin.Kill(ctx, h.Self().Node, reason) // the engine may end before it answers
-	<-ctx.Done()
+	<-ctx.Done()                               // If the fencing works, this process does not live to see the limit.
 }
 
-// Stepped publishes the decisions, and tells systemd when the daemon works.
+// Stepped is called after each step of the core. It passes on what the step has changed, triggers the periodic work,
+// and tells systemd when the daemon has become a working member.
 func (h *daemonHost) Stepped() {
 	h.checks.Tick()
 	h.publishDecisions()
-	if h.observer.stepped(h.Core()) {
+	neverRanChanged := h.observer.stepped(h.Core()) // The observer records the availability of the services.
+	if neverRanChanged {
 		h.d.Loop.Post(func() { h.Step(executor.NeverRan(h.observer.neverRan)) })
 	}
 	h.checkNewReadiness()
-	if now := h.Now(); now.Sub(h.refreshedAt) >= refreshEvery { // The ticks spare it a timer of its own.
+	now := h.Now()
+	if now.Sub(h.refreshedAt) >= refreshEvery { // The core steps at each tick, so refresh needs no timer.
 		h.refreshedAt = now
 		h.d.Loop.Post(h.refresh)
 	}
-	if h.lvs.resources != h.Resources() {
+	if h.lvs.resources != h.Resources() { // A new configuration was loaded, so the load balancers may differ.
 		h.lvs.resources = h.Resources()
 		h.keepLVSBackup()
 	}
@@ -375,13 +384,13 @@ func (h *daemonHost) End(code int) {
 // terminate handles SIGTERM. The services go to other nodes, unless systemd only restarts the daemon.
 func (h *daemonHost) terminate() {
 	switch {
-	case h.Core() == nil:
+	case h.Core() == nil: // The daemon has not joined yet.
 		h.d.Stop(nil)
 	case h.o.StrictExit:
 		const keepServices = false // They are stopped, and not kept for the next process.
 		h.Shutdown(keepServices)
 	default:
-		h.d.Restarting(Unit, h.Shutdown)
+		h.d.Restarting(Unit, h.Shutdown) // It calls Shutdown with true, which keeps the services, for a restart.
 	}
 }
 
@@ -406,15 +415,15 @@ func (h *daemonHost) nodeName(id cluster.NodeID) string {
 	return strconv.Itoa(int(id))
 }
 
-// logAgent writes a line about the run of an agent. Any goroutine.
+// logAgent writes a line about the run of an agent. Any goroutine may call it.
 func (h *daemonHost) logAgent(j resourceexec.Job, level slog.Level, text string) {
 	h.logResource(level, j.Service, j.Type+":"+j.Name, text)
 }
 
 // logResource writes a line about a resource on this node.
-func (h *daemonHost) logResource(level slog.Level, service, resource, text string) {
+func (h *daemonHost) logResource(level slog.Level, service, resourceID, text string) {
 	h.d.Line(level, text, slog.String("node", h.Name()), slog.String("service", service),
-		slog.String("resource", resource))
+		slog.String("resource", resourceID))
 }
 
 // loadServices reads which services the process before this one may have left running. It returns nil if the file is
@@ -458,7 +467,7 @@ func (h *daemonHost) saveServices(saved []api.SavedService) {
 	if err == nil {
 		err = daemon.SaveServices(h.d.Env.FS, text)
 	}
-	if err != nil && h.unsaved == nil {
+	if err != nil && h.unsaved == nil { // Only the first failure in a row is logged.
 		h.d.Errorf("save the list of services for the next process: %v; trying again", err)
 	}
 	h.unsaved = nil
@@ -498,8 +507,8 @@ func takeDown(env platform.Env, reason string, reboot func() error) error {
 const (
 	// ExitHardDown is the exit status of a daemon that had to take its node down.
 	ExitHardDown = 3
-	// fencingLimit is how long a node waits to be fenced once the others can miss it, ours.
+	// fencingLimit is how long a node waits to be fenced once the others can miss it. Our choice.
 	fencingLimit = time.Minute
-	// hardDownLimit bounds the program that takes the node down, ours.
+	// hardDownLimit bounds the program that takes the node down. Our choice.
 	hardDownLimit = 10 * time.Second
 )

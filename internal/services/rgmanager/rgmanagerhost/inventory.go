@@ -14,21 +14,25 @@ import (
 // configuration files. This file takes the inventories as a part of each check of readiness, so that the status can
 // show where the nodes differ. The "loop" is the one goroutine that may use the core.
 
-// inventoryWatch is the part of readinessWatch that lets the nodes be compared.
+// inventoryWatch is the part of readinessWatch that lets the nodes be compared. It needs no lock: only one check of
+// readiness runs at a time, and round, conf and services are used only in the loop.
 type inventoryWatch struct {
-	// packages are shared with the preflights.
+	// packages answers questions about installed packages. The preflights, which test a node for a service, share it.
 	packages inventory.Packages
-	// watch is nil before the first check.
+	// watch takes the inventories. It is nil before the first check.
 	watch *inventory.Watch
-	// round is that of the last check, which has used conf. services names its applications.
-	round    inventory.Round
-	conf     *config.Config
+	// round is the input of the last check. Its View has the other nodes' reports, and the services that run here.
+	round inventory.Round
+	// conf is the configuration from which the applications of round were taken.
+	conf *config.Config
+	// services are the services that have an application. It is nil if none has.
 	services []string
-	// fault is the last one that was logged. It belongs to the check that is under way.
+	// fault is why the last check has failed, or "". It keeps one fault from being logged twice in a row.
 	fault string
 }
 
-// checkNewInventories checks at once when another node reports something new, or an application has come or gone.
+// checkNewInventories begins a check at once if another node has reported something new, or if an application has
+// started or stopped here.
 func (h *daemonHost) checkNewInventories() {
 	w := &h.readiness.inventory
 	if w.services != nil && !w.round.View.Equal(h.Core().InventoryView(w.services)) {
@@ -36,7 +40,8 @@ func (h *daemonHost) checkNewInventories() {
 	}
 }
 
-// prepareInventories returns a function that takes this node's inventories outside the loop.
+// prepareInventories runs in the loop, and collects what a check needs from the core. It returns the function that
+// takes this node's inventories, which the goroutine of the check calls outside the loop.
 func (h *daemonHost) prepareInventories(conf *config.Config) func() inventory.Outcome {
 	w := &h.readiness.inventory
 	if w.watch == nil {
@@ -52,7 +57,7 @@ func (h *daemonHost) prepareInventories(conf *config.Config) func() inventory.Ou
 		}
 	}
 	w.round.View = h.Core().InventoryView(w.services)
-	round := w.round
+	round := w.round // The goroutine gets a copy.
 	return func() inventory.Outcome {
 		if round.Applications != nil {
 			round.Secret = localnode.Secret(h.d.Env, conf)

@@ -21,37 +21,40 @@ import (
 func (h *daemonHost) serveKill(ctx context.Context, in *api.KillRequest) (any, error) {
 	var resources []*agents.Call
 	err := h.whenManaging(ctx, func() error {
-		for _, g := range h.Core().Status().Services {
-			startedHere := g.State == api.ServiceStarted && g.Owner == h.Self().Node
-			undisturbed := startedHere && g.Flags == 0 // It is neither frozen nor partial.
-			if g.Name == in.Service && undisturbed {
-				resources = h.ownResources(g.Name)
+		for _, service := range h.Core().Status().Services {
+			startedHere := service.State == api.ServiceStarted && service.Owner == h.Self().Node
+			undisturbed := startedHere && service.Flags == 0 // It is neither frozen nor partial.
+			if service.Name == in.Service && undisturbed {
+				resources = h.ownResources(service.Name)
 				return nil
 			}
 		}
-		return fmt.Errorf("%.80s is not running on %s", in.Service, h.Name())
+		return fmt.Errorf("%.80s is not running on %s", in.Service, h.Name()) // The name is unchecked input.
 	})
 	if err != nil {
 		return nil, unixhttp.Refuse(http.StatusConflict, err)
 	}
-	node, done := resourceexec.AgentMachine(false)
+	const watchInterfaces = false // The machine serves only this request, so it needs no cache.
+	machine, done := resourceexec.AgentMachine(watchInterfaces)
 	defer done()
-	targets, err := catalog.FindTargets(ctx, node, resources)
+	targets, err := catalog.FindTargets(ctx, machine, resources)
 	if err == nil && in.Kill {
 		h.d.Warnf("a drill is killing %s", in.Service)
-		err = catalog.KillTargets(node, targets)
+		err = catalog.KillTargets(machine, targets)
 	}
 	return targets, err
 }
 
-// ownResources leaves out the resources that other services share, and those that a service goes on without.
+// ownResources returns the resources of a service that a drill may kill, each as a call of its agent. It leaves out
+// those that other services share, and the non-critical subtrees, without which the service keeps running.
 func (h *daemonHost) ownResources(service string) (all []*agents.Call) {
 	var visit func(n *resource.Node)
 	visit = func(n *resource.Node) {
 		if n.NonCritical {
 			return
 		}
-		if n.Resource.Refs <= 1 {
+		shared := n.Resource.Refs > 1
+		if !shared {
 			j := resourceexec.FromCall(resource.Call{Node: n}, resource.AgentDir)
 			all = append(all,
 				&agents.Call{Env: h.d.Env, Dialect: agents.InProcess, Type: j.Type, Name: j.Name, Params: j.Params})

@@ -26,17 +26,20 @@ type lvsBackup struct {
 	keeper network.LVSBackup
 	// resources are the services as they were last loaded.
 	resources *resource.Set
-	// busy says that a round is under way, and again that the configuration has changed since it began.
-	busy, again bool
+	// busy says that a round is under way.
+	busy bool
+	// again says that the configuration has changed since that round began, so that another one must follow.
+	again bool
 	// stopTimer cancels the next round. It is nil if none is planned.
 	stopTimer func()
 	// fault is what the last round has logged, or "".
 	fault string
 }
 
-// balancers returns a call for each lvs resource in a service.
+// balancers returns a call of the agent, with its parameters, for each lvs resource in a service. The calls are not
+// run: Keep only takes its settings and its environment from them.
 func (h *daemonHost) balancers() (calls []*agents.Call) {
-	agent := h.runs.runner.Native["lvs"]
+	agent := h.runs.runner.Native["lvs"] // It is built in, so it is always there.
 	for _, top := range h.lvs.resources.Tree {
 		top.All(func(n *resource.Node) {
 			if n.Resource.Rule.Type != agent.Type {
@@ -47,7 +50,9 @@ func (h *daemonHost) balancers() (calls []*agents.Call) {
 				params = append(params, agents.Param{Name: v.Name, Value: v.Value})
 			}
 			// The call is made as a status check, so that modprobe does not run in the control group of the resource.
-			if c, err := agent.NewCallFor(h.d.Env, "status", 0, n.Resource.Name(), params); err == nil {
+			// NewCallFor fails only if the agent's own metadata are broken.
+			const depth = 0
+			if c, err := agent.NewCallFor(h.d.Env, "status", depth, n.Resource.Name(), params); err == nil {
 				c.Log = func(level slog.Level, text string) { h.d.Line(level, text) }
 				calls = append(calls, c)
 			}
@@ -56,7 +61,7 @@ func (h *daemonHost) balancers() (calls []*agents.Call) {
 	return calls
 }
 
-// keepLVSBackup runs a round of network.LVSBackup, and plans the next one if there is anything to keep.
+// keepLVSBackup begins a round. If one is under way, it only asks for another one after that. It runs in the loop.
 func (h *daemonHost) keepLVSBackup() {
 	s := &h.lvs
 	s.again = s.busy
@@ -73,18 +78,23 @@ func (h *daemonHost) keepLVSBackup() {
 		if err := s.keeper.Keep(h.ctx, calls); err != nil {
 			fault = strings.ReplaceAll(err.Error(), "\n", "; ")
 		}
-		h.d.Loop.Post(func() {
-			if fault != "" && fault != s.fault {
-				h.d.Errorf("prepare this node for the load balancer: %s", fault)
-			} else if fault == "" && s.fault != "" {
-				h.d.Infof("This node is ready for the load balancer again")
-			}
-			s.busy, s.fault = false, fault
-			if s.again {
-				h.keepLVSBackup()
-			} else if len(calls) > 0 || fault != "" {
-				s.stopTimer = h.d.Loop.After(lvsBackupEvery, h.keepLVSBackup)
-			}
-		})
+		h.d.Loop.Post(func() { h.endLVSRound(fault, len(calls) > 0) })
 	}()
+}
+
+// endLVSRound takes the result of a round in the loop. It logs a fault only when that changes, and plans the next
+// round if there is anything to keep or to retry.
+func (h *daemonHost) endLVSRound(fault string, hasBalancers bool) {
+	s := &h.lvs
+	if fault != "" && fault != s.fault {
+		h.d.Errorf("prepare this node for the load balancer: %s", fault)
+	} else if fault == "" && s.fault != "" {
+		h.d.Infof("This node is ready for the load balancer again")
+	}
+	s.busy, s.fault = false, fault
+	if s.again {
+		h.keepLVSBackup()
+	} else if hasBalancers || fault != "" {
+		s.stopTimer = h.d.Loop.After(lvsBackupEvery, h.keepLVSBackup)
+	}
 }

@@ -24,13 +24,17 @@ import (
 	"github.com/haobox/haobox/internal/util/version"
 )
 
-// buckets are the upper bounds of histograms in seconds. Our choice: from a check in
-// process to a file system check.
+// This file collects the metrics of rgmanager, and serves them together with those of the node's other daemons. A page
+// is their text for Prometheus: Family begins a metric, and each Sample adds a value to the last one begun. The "loop"
+// is the one goroutine that may use the core.
+
+// buckets are the upper bounds of histograms in seconds. Our choice: they range from a check that needs no process to
+// a run of fsck.
 var buckets = [...]float64{0.001, 0.005, 0.025, 0.1, 0.5, 1, 2.5, 5, 10, 30, 60, 300}
 
 // histogram is a histogram in the text format 0.0.4 of Prometheus.
 type histogram struct {
-	counts [len(buckets)]uint64
+	counts [len(buckets)]uint64 // Each bucket also counts the values of the smaller ones.
 	n      uint64
 	sum    float64
 }
@@ -46,7 +50,8 @@ func (h *histogram) add(d time.Duration) {
 	}
 }
 
-// detectWindow is how long after an event a failure is put down to it: our choice.
+// detectWindow is how long after an event the failure of a service is attributed to it. An event is a change that the
+// watcher has seen in a resource, such as the end of its process. Our choice.
 const detectWindow = 30 * time.Second
 
 // metrics has the counters of rgmanager. It belongs to the loop.
@@ -116,7 +121,7 @@ func (m *metrics) observeAgent(typ, action string, r resourceexec.Result) {
 		m.agents[key] = h
 	}
 	h.add(r.Elapsed)
-	if r.Canceled || resource.IsOptional(action) {
+	if r.Canceled || resource.IsOptional(action) { // An optional action only saves time, and cannot fail.
 		return
 	}
 	switch {
@@ -136,16 +141,18 @@ func (m *metrics) countTransitions(events []api.Event) {
 
 // countTransition counts a transition, and the length of the phase that it ends.
 func (m *metrics) countTransition(now time.Time, service string, t api.Transition) {
-	if t.To == 0 {
+	if t.To == 0 { // The service was removed.
 		delete(m.enteredAt, service)
 		return
 	}
 	m.transitions[[2]string{service, t.To.String()}]++
-	m.transitions[[2]string{service, api.ServiceRecovering.String()}] += 0 // or increase() would miss the first one
+	// Create the counter of recoveries with 0. If it first appeared with 1, Prometheus's increase() would miss that
+	// one.
+	m.transitions[[2]string{service, api.ServiceRecovering.String()}] += 0
 	since, known := m.enteredAt[service]
 	m.enteredAt[service] = now
 	switch {
-	case t.To == api.ServiceRecoverable:
+	case t.To == api.ServiceRecoverable: // The service has failed, and is being stopped.
 		seen, ok := m.eventAt[service]
 		if ok && now.Sub(seen) < detectWindow {
 			m.observePhase("detect", now.Sub(seen))
@@ -160,6 +167,7 @@ func (m *metrics) countTransition(now time.Time, service string, t api.Transitio
 	}
 }
 
+// page returns the metrics of rgmanager itself. repairs is how often the replicated state had to be resynchronized.
 func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	p := new(unixhttp.Metrics)
 	p.Family("haobox_build_info", "The version.").Sample(1, "version", version.String())
@@ -175,36 +183,16 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 	for _, n := range st.Nodes {
 		p.Sample(n.Waiting, "node", n.Name)
 	}
-	p.Family("haobox_service_state", "The state of a service: clustat's number.")
-	for _, g := range st.Services {
-		p.Sample(int(g.State), "service", g.Name, "state", g.State.String(), "owner", g.OwnerName)
-	}
-	p.Family("haobox_service_failure",
-		"1 with the reason of a service's last failure, until it is started again or stopped by an administrator.")
-	for _, g := range st.Services {
-		if g.Reason != "" {
-			p.Sample(1, "service", g.Name, "reason", g.Reason)
-		}
-	}
-	p.Family("haobox_service_started", "Whether a service is started somewhere.")
-	for _, g := range st.Services {
-		p.Sample(g.State == api.ServiceStarted, "service", g.Name)
-	}
-	p.Family("haobox_service_local", "Whether a service is started on this node.")
-	for _, g := range st.Services {
-		p.Sample(g.State == api.ServiceStarted && g.Owner == st.Self, "service", g.Name)
-	}
-	p.Family("haobox_service_frozen", "Whether a service is frozen.")
-	for _, g := range st.Services {
-		p.Sample(g.Flags&api.FlagFrozen != 0, "service", g.Name)
-	}
-	p.Family("haobox_service_restarts", "Restarts of a service in a row.")
-	for _, g := range st.Services {
-		p.Sample(g.Restarts, "service", g.Name)
-	}
+	serviceMetrics(p, st)
 	failureMetrics(p, st.Services)
 	servingMetrics(p, st.Services)
 	roleMetrics(p, st.Services)
+	m.writeCounters(p)
+	return p
+}
+
+// writeCounters adds the counters and histograms that this process has collected.
+func (m *metrics) writeCounters(p *unixhttp.Metrics) {
 	p.Family("haobox_service_transitions_total", "Transitions of a service into a state, as this node saw them.")
 	for _, k := range sortedKeys(m.transitions) {
 		p.Sample(m.transitions[k], "service", k[0], "state", k[1])
@@ -228,59 +216,90 @@ func (m *metrics) page(st executor.Status, repairs int) *unixhttp.Metrics {
 		// Each starts at 0, or rate() would miss the first fencing.
 		cmp.Or(m.phases[phase], &histogram{}).write(p, "phase", phase)
 	}
-	return p
+}
+
+// serviceMetrics adds the present state of each service.
+func serviceMetrics(p *unixhttp.Metrics, st executor.Status) {
+	p.Family("haobox_service_state", "The state of a service: clustat's number.")
+	for _, s := range st.Services {
+		p.Sample(int(s.State), "service", s.Name, "state", s.State.String(), "owner", s.OwnerName)
+	}
+	p.Family("haobox_service_failure",
+		"1 with the reason of a service's last failure, until it is started again or stopped by an administrator.")
+	for _, s := range st.Services {
+		if s.Reason != "" {
+			p.Sample(1, "service", s.Name, "reason", s.Reason)
+		}
+	}
+	p.Family("haobox_service_started", "Whether a service is started somewhere.")
+	for _, s := range st.Services {
+		p.Sample(s.State == api.ServiceStarted, "service", s.Name)
+	}
+	p.Family("haobox_service_local", "Whether a service is started on this node.")
+	for _, s := range st.Services {
+		p.Sample(s.State == api.ServiceStarted && s.Owner == st.Self, "service", s.Name)
+	}
+	p.Family("haobox_service_frozen", "Whether a service is frozen.")
+	for _, s := range st.Services {
+		p.Sample(s.Flags&api.FlagFrozen != 0, "service", s.Name)
+	}
+	p.Family("haobox_service_restarts", "Restarts of a service in a row.")
+	for _, s := range st.Services {
+		p.Sample(s.Restarts, "service", s.Name)
+	}
 }
 
 // failureMetrics adds what is known of the failures of the services.
 func failureMetrics(p *unixhttp.Metrics, services []api.Service) {
 	p.Family("haobox_service_failures",
 		"Failed checks, starts and stops of a service. It returns to 0 after an hour without one.")
-	for _, g := range services {
-		p.Sample(g.Failures.Count, "service", g.Name)
+	for _, s := range services {
+		p.Sample(s.Failures.Count, "service", s.Name)
 	}
 	p.Family("haobox_service_failing", "Whether a service keeps failing despite recovery.")
-	for _, g := range services {
-		p.Sample(g.Failures.Repeating, "service", g.Name)
+	for _, s := range services {
+		p.Sample(s.Failures.Repeating, "service", s.Name)
 	}
 	p.Family("haobox_service_partial", "Whether a service runs without some of its resources.")
-	for _, g := range services {
-		p.Sample(g.Flags&api.FlagPartial != 0, "service", g.Name)
+	for _, s := range services {
+		p.Sample(s.Flags&api.FlagPartial != 0, "service", s.Name)
 	}
 }
 
-// roleMetrics adds what only instances and roles have.
+// roleMetrics adds the metrics of the instances of clones, and of roles. A role is a service that promotes the
+// instance of a replicated database on its node.
 func roleMetrics(p *unixhttp.Metrics, services []api.Service) {
 	p.Family("haobox_copy_promoted", "Whether an instance of a clone is promoted, by service and node.")
 	var roles []api.Service
-	for _, g := range services {
-		if g.InstanceOf != "" {
-			p.Sample(g.Role == api.RolePromoted, "service", g.Name, "copy_of", g.InstanceOf, "node", g.InstanceOn)
+	for _, s := range services {
+		if s.InstanceOf != "" {
+			p.Sample(s.Role == api.RolePromoted, "service", s.Name, "copy_of", s.InstanceOf, "node", s.InstanceOn)
 		}
-		if g.Replication != nil && g.State == api.ServiceStarted {
-			roles = append(roles, g)
+		if s.Replication != nil && s.State == api.ServiceStarted {
+			roles = append(roles, s)
 		}
 	}
 	p.Family("haobox_role_eligible", "How many other nodes could be promoted for a started service now.")
-	for _, g := range roles {
-		p.Sample(len(g.Replication.Eligible), "service", g.Name)
+	for _, s := range roles {
+		p.Sample(len(s.Replication.Eligible), "service", s.Name)
 	}
 	p.Family("haobox_role_synchronous_standby",
 		"Whether a standby has every acknowledged commit. Without one, no failover is possible.")
-	for _, g := range roles {
-		if g.Replication.Synchronous {
-			p.Sample(g.Replication.SyncStandby != "", "service", g.Name)
+	for _, s := range roles {
+		if s.Replication.Synchronous {
+			p.Sample(s.Replication.SyncStandby != "", "service", s.Name)
 		}
 	}
 	p.Family("haobox_role_lag_bytes", "How much a standby does not have on its disk yet.")
-	for _, g := range roles {
-		for _, f := range g.Replication.Followers {
-			p.Sample(f.Lag, "service", g.Name, "node", f.Node)
+	for _, s := range roles {
+		for _, f := range s.Replication.Followers {
+			p.Sample(f.Lag, "service", s.Name, "node", f.Node)
 		}
 	}
 	p.Family("haobox_role_backlog_bytes", "How much a standby must still replay before it can be promoted.")
-	for _, g := range roles {
-		for _, f := range g.Replication.Followers {
-			p.Sample(f.Backlog, "service", g.Name, "node", f.Node)
+	for _, s := range roles {
+		for _, f := range s.Replication.Followers {
+			p.Sample(f.Backlog, "service", s.Name, "node", f.Node)
 		}
 	}
 }
@@ -372,8 +391,8 @@ type metricsListener struct {
 	fault string
 }
 
-// keepMetricsPort opens, moves or closes the port. No service depends on it, so a failure is only logged, and refresh
-// tries again.
+// keepMetricsPort opens, moves or closes the port. No service depends on it, so a failure is only logged. The
+// daemon calls it regularly, which tries again.
 func (h *daemonHost) keepMetricsPort() {
 	p, address := &h.metricsPort, metricsAddress(h.Conf().Metrics(), h.o.MetricsAddress)
 	if address != p.address && p.address != "" {
@@ -394,6 +413,7 @@ func (h *daemonHost) keepMetricsPort() {
 	ctx, cancel := context.WithCancel(h.ctx)
 	*p = metricsListener{address: address, close: func() { cancel(); l.Close() }}
 	h.d.Infof("metrics: http://%s%s", l.Addr(), config.MetricsPath)
+	// Conf is safe in any goroutine, and Allows accepts a nil receiver.
 	allows := func(client netip.Addr) bool { return h.Conf().Metrics().Allows(client) }
 	go func() {
 		if err := serveMetricsPort(ctx, l, allows, h.metricsPage); err != nil {

@@ -31,6 +31,9 @@ import (
 
 // This file publishes what an application has written before it failed on this node. Nothing waits for that, and
 // nothing goes back to the core, because a journal that hangs must not delay a recovery.
+//
+// "The loop" is the daemon's one event loop. It only queues starts and failures, and two goroutines do the rest:
+// measureLogs notes where the log files end at each start, and readOutputs reads the lines after a failure.
 
 // maxUnreadOutputs is how many failures may wait for their output to be read. Further ones get none. Our choice.
 const maxUnreadOutputs = 64
@@ -92,6 +95,8 @@ func (f *outputSources) add(n *resource.Node) {
 	}
 }
 
+// newFailure returns a failure of a service at this moment, without any sources. If this daemon has not seen the
+// service start, its start is the zero value. Only this node has the output, so it is the event's reporter.
 func (h *daemonHost) newFailure(service, reason string) failure {
 	now := h.Now()
 	return failure{start: cmp.Or(h.output.starts[service], &serviceStart{}), Event: api.Event{
@@ -108,7 +113,8 @@ func (r *outputReader) queue(f failure) {
 	}
 }
 
-// explainAgent takes the result of an agent. If an application has failed, it has its output read.
+// explainAgent takes the result of a resource agent. If that has failed with output of its own, or if an application
+// has failed to start or failed a status check, it queues the failure.
 func (h *daemonHost) explainAgent(a executor.RunAgent, j resourceexec.Job, res resourceexec.Result) {
 	switch {
 	case res.Reason == "", res.Unknown, res.Canceled: // Nothing is known to have failed.
@@ -175,7 +181,7 @@ func (h *daemonHost) maskAnswer(answer string) string {
 // It forgets that when the service leaves this node.
 func (h *daemonHost) noteStart(c executor.Changed) {
 	name, r := c.New.Name, &h.output
-	if c.New.Owner != h.Self().Node {
+	if c.New.Owner != h.Self().Node { // For a removed service, c.New is the zero value, and only c.Old has the name.
 		delete(r.starts, c.Old.Name)
 		return
 	}
@@ -184,7 +190,7 @@ func (h *daemonHost) noteStart(c executor.Changed) {
 		return
 	}
 	var sources outputSources
-	configured, _, _ := strings.Cut(name, "@")
+	configured, _, _ := strings.Cut(name, "@") // An instance of a clone is named CLONE@NODE.
 	if top := h.Resources().ByID(configured); top != nil {
 		top.All(sources.add)
 	}
@@ -192,7 +198,7 @@ func (h *daemonHost) noteStart(c executor.Changed) {
 	if sources.units != nil {
 		select {
 		case r.unmeasured <- r.starts[name]:
-		default:
+		default: // maxUnmeasuredStarts are waiting already.
 		}
 	}
 }
@@ -333,11 +339,13 @@ func (h *daemonHost) lastOutput(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("mask the secrets in the output: %w", err)
 	}
+	// The zero start sets no lower bound. With an end that lies JournalDelay back, read does not wait for the journal.
 	out := sources.read(r.Context(), h.d.Env, &serviceStart{}, h.Now().Add(-applog.JournalDelay))
 	return applog.Clean(out.Lines, known), nil
 }
 
-// withParts adds the units that belong to some units, as far as systemd answers.
+// withParts returns units together with those that belong to them, as far as systemd answers. The result may have
+// duplicates, which do no harm to journalctl.
 func withParts(ctx context.Context, units []string) []string {
 	ctx, cancel := context.WithTimeout(ctx, agents.UnitQueryLimit)
 	defer cancel()

@@ -20,7 +20,8 @@ import (
 // This file regularly checks whether this node could start the services that it may have to take over. Whatever it
 // lacks for that is a shortfall, such as a missing disk or a closed port. A shortfall without a service concerns the
 // whole node. Each check also takes the inventories: the units, accounts and packages of each application, which are
-// compared between the nodes. The loop is the one goroutine that may use the core.
+// compared between the nodes. The core, h.Core(), makes rgmanager's decisions. Only the goroutine of the event loop
+// may use it, so a check gets its inputs there, runs in a goroutine of its own, and posts its result back.
 
 const (
 	// readinessEvery is the pause between two checks of what this node could start. Our choice: two of them fit into
@@ -36,9 +37,9 @@ type readinessWatch struct {
 	// conf is the configuration of the last check, and watch was made for it. Both are nil before the first one.
 	conf  *config.Config
 	watch *preflight.Watch
-	// units serves watch and inventory. Each check renews it.
+	// units has systemd's units for watch and inventory. Each check renews it.
 	units *systemd.Survey
-	// state belongs to the check that is under way.
+	// state tests whether the cluster's state can be written to disk. It belongs to the check that is under way.
 	state preflight.StateCheck
 	// ports are those of the last check, and firewall is what it has found.
 	ports    []executor.ServicePort
@@ -47,7 +48,7 @@ type readinessWatch struct {
 	inventory inventoryWatch
 	// checking says that a check is under way. Only one is at a time.
 	checking bool
-	// stopTimer cancels the next periodic check.
+	// stopTimer cancels the next periodic check. It is never nil.
 	stopTimer func()
 }
 
@@ -58,7 +59,7 @@ func (h *daemonHost) checkNewReadiness() {
 	}
 }
 
-// checkNewPorts checks at once when firewalld has to be asked about other ports, or compared with another owner's.
+// checkNewPorts checks at once if firewalld is running, and the ports to check have changed since the last check.
 func (h *daemonHost) checkNewPorts() {
 	r := &h.readiness
 	if !r.firewall.Running || r.checking {
@@ -79,7 +80,7 @@ func (h *daemonHost) checkReadiness() {
 	r.stopTimer()
 	conf, services, name, watch := h.Core().Config(), h.Core().ServicesToCheck(), h.Name(), r.watch
 	if conf != r.conf {
-		watch = nil
+		watch = nil // The check makes a new one.
 	}
 	ports := h.Core().PortsToCheck()
 	r.conf, r.ports, r.checking = conf, ports, true
@@ -94,12 +95,13 @@ func (h *daemonHost) checkReadiness() {
 		nodes, ownNames := namesOfNodes(conf, name)
 		firewall := watch.KeepFirewall(h.ctx, ports, ownNames, h.d.Infof)
 		found := append(watch.Check(h.ctx, services, nodes), watch.Blocked(ports, firewall)...)
-		if len(ports) > 0 && !h.d.Env.InFolder() { // Nodes that live in folders may share their ports.
+		if len(ports) > 0 && !h.d.Env.InFolder() { // Nodes that run in folders share one machine, and its ports.
 			sockets, _ := prober.Listening() // A port counts as occupied only if it is seen to be.
 			found = append(found, watch.Occupied(ports, sockets)...)
 		}
-		unwritable, writing := r.state.Check(h.ctx, h.d.Env, conf.Storage.MaxPause)
-		// A full disk fails both the check for free space and the test write, and is reported only once.
+		unwritable, stillWriting := r.state.Check(h.ctx, h.d.Env, conf.Storage.MaxPause)
+		// A full disk fails both the check for free space and the test write, and is reported only once. So far, a
+		// lack of space is the only shortfall in found that has no service.
 		lacksSpace := slices.ContainsFunc(found, func(x api.Shortfall) bool { return x.Service == "" })
 		if !lacksSpace {
 			found = append(found, unwritable...)
@@ -111,21 +113,32 @@ func (h *daemonHost) checkReadiness() {
 			}
 		}
 		h.d.Loop.Post(func() {
-			if firewall.Fault != "" && firewall.Fault != r.firewall.Fault {
-				h.d.Warnf("Cannot check or open the ports of the services: %s", firewall.Fault)
-			}
-			r.firewall = firewall
-			pause := readinessEvery
-			lacksSomething := len(found) > 0 || h.Core().Lacks()
-			unfinished := writing || firewall.Fault != ""
-			if lacksSomething || unfinished {
-				pause = readinessAfterFinding
-			}
-			r.watch, r.checking = watch, false
-			r.stopTimer = h.d.Loop.After(pause, h.checkReadiness)
-			h.Step(executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report})
+			result := executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report}
+			h.finishReadinessCheck(watch, result, stillWriting)
 		})
 	}()
+}
+
+// finishReadinessCheck schedules the next check, and gives the result to the core. It runs in the loop. stillWriting
+// says that the test write of the state has not returned yet.
+func (h *daemonHost) finishReadinessCheck(
+	watch *preflight.Watch, result executor.ReadinessChecked, stillWriting bool,
+) {
+	r, firewall := &h.readiness, result.Firewall
+	if firewall.Fault != "" && firewall.Fault != r.firewall.Fault {
+		h.d.Warnf("Cannot check or open the ports of the services: %s", firewall.Fault)
+	}
+	r.firewall = firewall
+	pause := readinessEvery
+	// The core also remembers the shortfalls of services that this check had to leave out.
+	lacksSomething := len(result.Shortfalls) > 0 || h.Core().Lacks()
+	unfinished := stillWriting || firewall.Fault != ""
+	if lacksSomething || unfinished {
+		pause = readinessAfterFinding
+	}
+	r.watch, r.checking = watch, false
+	r.stopTimer = h.d.Loop.After(pause, h.checkReadiness)
+	h.Step(result)
 }
 
 // namesOfNodes returns the name of each node, and the names that the node self has on all its rings.

@@ -25,25 +25,29 @@ const (
 	previewWait = unixhttp.DefaultLimit - refreshWait
 )
 
-// awaitRefresh waits until no node is asked about a service, or for "" about any, but at most for limit.
+// awaitRefresh waits until the probes for a service have ended, but at most for limit. With the service "", it waits
+// for those of all services. It also returns if the daemon cannot be asked.
 func (h *daemonHost) awaitRefresh(ctx context.Context, service string, limit time.Duration) {
 	const pollInterval = 20 * time.Millisecond // our choice
 	for range platform.Poll(ctx, h.d.Env.Clock, pollInterval, limit) {
-		asking := make(chan bool, 1)
-		ask := func() error { asking <- h.Core().Refreshing(service); return nil }
-		if h.whenManaging(ctx, ask) != nil || !<-asking {
+		// ask runs in the daemon's event loop, so its result comes back through a channel.
+		probing := make(chan bool, 1)
+		ask := func() error { probing <- h.Core().Refreshing(service); return nil }
+		if h.whenManaging(ctx, ask) != nil || !<-probing {
 			return
 		}
 	}
 }
 
-// preview has the nodes say what runs, if a plan depends on that.
+// preview runs a preview and waits for it, if "haobox plan" needs one to predict the event.
 func (h *daemonHost) preview(ctx context.Context, event string) error {
 	// "arm" is the event for the end of maintenance mode.
 	if strings.TrimSpace(event) != "arm" {
 		return nil
 	}
-	_, err := h.submit(ctx, state.Preview{}) // after a refusal, the plan says that it goes by the records
+	// A refusal is in the reply, and not in err. It is ignored: the plan then says that it relies on the records
+	// alone.
+	_, err := h.submit(ctx, state.Preview{})
 	h.awaitRefresh(ctx, "", previewWait)
 	return err
 }

@@ -21,12 +21,13 @@ import (
 // These limits are our choice.
 const (
 	// releaseLimit is how long a release waits for the new configuration, and for the stop of the instance. It is
-	// below the limit of a preflight's question.
+	// below the time for which another node waits for the answer to a preflight, which may release data too.
 	releaseLimit = 10 * time.Second
 	// releasePause is the time between two attempts within that limit.
 	releasePause = 100 * time.Millisecond
 )
 
+// errUnsettled says that a release has to wait, because this node cannot rely on its configuration yet.
 var errUnsettled = errors.New("the cluster has not agreed on the configuration yet")
 
 // startGuardWatch starts watchGuards, and returns the function that tells it of a change.
@@ -41,8 +42,9 @@ func (h *daemonHost) startGuardWatch() (notify func()) {
 	}
 }
 
-// watchGuards releases data after each change of the configuration, whoever has made it, and also one that this node
-// has missed.
+// watchGuards releases unused data after each change of the configuration. It also does so at its start and
+// periodically, which covers a change that this node has missed. It retries a failure every second, and logs it once.
+// It runs until the daemon ends.
 func (h *daemonHost) watchGuards(changed <-chan struct{}) {
 	logged := map[string]bool{}
 	for h.ctx.Err() == nil {
@@ -64,16 +66,18 @@ func (h *daemonHost) watchGuards(changed <-chan struct{}) {
 	}
 }
 
-// releaseGuards releases the data that no service uses, outside the loop. It returns why some are still guarded.
+// releaseGuards releases the data that no service uses, and returns why some are still guarded. It blocks, so it must
+// not be called in the daemon's event loop.
 func (h *daemonHost) releaseGuards(ctx context.Context) (found []api.Finding) {
-	for _, x := range postgres.ListGuarded(h.d.Env.FS) {
+	for _, guarded := range postgres.ListGuarded(h.d.Env.FS) {
 		var err error
 		for range platform.Poll(ctx, h.d.Env.Clock, releasePause, releaseLimit) {
-			err = h.releaseGuard(ctx, x)
+			err = h.releaseGuard(ctx, guarded)
 			if !errors.Is(err, errUnsettled) && !errors.Is(err, postgres.ErrInUse) {
 				break
 			}
 		}
+		// Missing data are no problem. Their disk may be mounted later, and a later round releases them then.
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			found = append(found, api.Finding{Verdict: severity.Problem, Text: err.Error()})
 		}
@@ -83,24 +87,26 @@ func (h *daemonHost) releaseGuards(ctx context.Context) (found []api.Finding) {
 
 // releaseGuard removes the guard from one data directory, unless the configuration still uses it. The server is left
 // as a standby if it may lack commits, or if its service continues with other data, as after an upgrade.
-func (h *daemonHost) releaseGuard(ctx context.Context, x postgres.Guarded) error {
+func (h *daemonHost) releaseGuard(ctx context.Context, guarded postgres.Guarded) error {
 	conf := h.d.Conf()
-	used, continues := x.Configured(conf.Doc)
+	used, continues := guarded.Configured(conf.Doc)
 	if used {
 		return nil
 	}
 	var primary string
 	err := h.whenManaging(ctx, func() error {
-		if version, _ := h.Core().ConfigProgress(); version != conf.Version {
+		version, _ := h.Core().ConfigProgress()
+		if version != conf.Version {
 			return errUnsettled
 		}
-		primary = h.Core().LastPrimary("service:" + x.Service)
+		primary = h.Core().LastPrimary("service:" + guarded.Service)
 		return nil
 	})
-	if err != nil {
-		return fmt.Errorf("release the server in %s on %s: %w", x.Data, x.Node, errUnsettled)
+	if err != nil { // Any error counts as errUnsettled, including that rgmanager is still starting.
+		return fmt.Errorf("release the server in %s on %s: %w", guarded.Data, guarded.Node, errUnsettled)
 	}
-	line, err := x.Release(h.d.Env, h.runs.machine, !continues && x.HasAllCommits(primary))
+	writable := !continues && guarded.HasAllCommits(primary)
+	line, err := guarded.Release(h.d.Env, h.runs.machine, writable)
 	if line != "" {
 		h.d.Line(platform.LevelNotice, "No service uses its data, so "+line)
 	}

@@ -44,8 +44,8 @@ const (
 	maxScanRest = time.Second
 )
 
-// resourceWatch turns what happens on the host into checks of resources. It belongs to the loop.
-// The key of a resource is the name of its service, a line end, and its ID.
+// resourceWatch turns what happens on the host into checks of resources. Only the daemon's event loop may use it, so
+// goroutines post their results there. The key of a resource is the name of its service, a newline, and its ID.
 type resourceWatch struct {
 	host    *daemonHost
 	watcher *watch.Watcher
@@ -65,7 +65,8 @@ type resourceWatch struct {
 	scanning bool
 	// rescan says that another scan is wanted after it.
 	rescan bool
-	// roots has the trees of indexed, by their IDs.
+	// roots has the tree of each service by its name, and that of a clone also by the name of this node's instance. It
+	// is built from the configuration indexed, and built again when that has been replaced.
 	roots   map[string]*resource.Node
 	indexed *resource.Set
 }
@@ -141,13 +142,7 @@ func (x *resourceWatch) watchService(service string) {
 		return
 	}
 	if x.indexed != x.host.Resources() {
-		x.indexed, x.roots = x.host.Resources(), map[string]*resource.Node{}
-		for _, top := range x.indexed.Tree {
-			x.roots[top.ID()] = top
-			if top.Instances() != 0 {
-				x.roots[resource.InstanceName(top.ID(), x.host.Name())] = top
-			}
-		}
+		x.indexRoots()
 	}
 	nodes := map[string]*resource.Node{}
 	if top := x.roots[service]; top != nil {
@@ -166,14 +161,15 @@ func (x *resourceWatch) watchService(service string) {
 		if !ok {
 			continue
 		}
-		if n := old[key]; n != nil {
-			if was, _ := targetOf(n); was == t {
-				continue // it is watched
+		if before := old[key]; before != nil {
+			if was, _ := targetOf(before); was == t {
+				continue // It is watched already.
 			}
 		}
 		x.setTargets(key, []watch.Target{t})
 		if t.Kind == watch.Address {
-			// ip's late probe of the network may have given up the address before it was watched.
+			// The agent "ip" looks for a conflict on the network after its start has returned. It may have given the
+			// address up before the watch began, so check once now.
 			x.host.d.Loop.Post(func() { x.check(key) })
 		}
 	}
@@ -182,17 +178,28 @@ func (x *resourceWatch) watchService(service string) {
 	}
 }
 
+// indexRoots builds roots from the present configuration.
+func (x *resourceWatch) indexRoots() {
+	x.indexed, x.roots = x.host.Resources(), map[string]*resource.Node{}
+	for _, top := range x.indexed.Tree {
+		x.roots[top.ID()] = top
+		if top.Instances() != 0 {
+			x.roots[resource.InstanceName(top.ID(), x.host.Name())] = top
+		}
+	}
+}
+
 // check asks for a check of a resource, if it is still watched.
 func (x *resourceWatch) check(key string) {
-	if service, resource, _ := strings.Cut(key, "\n"); x.serviceOf[key] == service {
-		x.host.Step(executor.Check{Service: service, Resource: resource})
+	if service, id, _ := strings.Cut(key, "\n"); x.serviceOf[key] == service {
+		x.host.Step(executor.Check{Service: service, Resource: id})
 	}
 }
 
 func (x *resourceWatch) setTargets(key string, t []watch.Target) {
 	if err := x.watcher.Set(key, t); err != nil {
-		_, resource, _ := strings.Cut(key, "\n")
-		x.host.logResource(slog.LevelDebug, x.serviceOf[key], resource, err.Error())
+		_, id, _ := strings.Cut(key, "\n")
+		x.host.logResource(slog.LevelDebug, x.serviceOf[key], id, err.Error())
 	}
 }
 
@@ -207,7 +214,7 @@ func targetOf(n *resource.Node) (watch.Target, bool) {
 		}
 	case n.Traits().FileSystem:
 		if p := value("mountpoint"); p != "" {
-			if len(p) > 1 {
+			if len(p) > 1 { // The root keeps its slash.
 				p = strings.TrimRight(p, "/")
 			}
 			return watch.Target{Kind: watch.Mount, Name: p}, true
@@ -238,16 +245,12 @@ func (x *resourceWatch) scan() {
 		return
 	}
 	x.scanning = true
+	// root is set if several nodes share one machine, as in tests. It selects this node's processes.
 	root, began := x.host.d.Env.Getenv(host.RootVariable), x.host.Now()
 	go func() {
 		all, err := watch.Processes("/proc", root)
 		x.host.d.Loop.Post(func() {
-			x.host.After(min(scanRest*x.host.Now().Sub(began), maxScanRest), func() {
-				x.scanning = false
-				if x.rescan {
-					x.scan()
-				}
-			})
+			x.host.After(min(scanRest*x.host.Now().Sub(began), maxScanRest), x.endScanRest)
 			if err != nil {
 				x.host.d.Debugf("look for the processes of services: %v", err)
 				return
@@ -257,7 +260,16 @@ func (x *resourceWatch) scan() {
 	}()
 }
 
-// watchProcesses watches the processes of each resource that has no other target.
+// endScanRest ends the rest after a scan, and begins the next scan if one was asked for meanwhile.
+func (x *resourceWatch) endScanRest() {
+	x.scanning = false
+	if x.rescan {
+		x.scan()
+	}
+}
+
+// watchProcesses watches the processes of each resource that has no other target. all has the process IDs by
+// the ID of their resource.
 func (x *resourceWatch) watchProcesses(all map[string][]int) {
 	for _, nodes := range x.services {
 		for key, n := range nodes {
@@ -299,12 +311,12 @@ func (x *resourceWatch) onEvent(key string) {
 		return
 	}
 	x.checkedAt[key] = now
-	delete(x.processes, key)
-	_, resource, _ := strings.Cut(key, "\n")
+	delete(x.processes, key) // A process may have ended, so the next scan has to set the targets again.
+	_, id, _ := strings.Cut(key, "\n")
 	x.host.metrics.observeEvent(now, service)
-	x.host.logResource(slog.LevelDebug, service, resource,
-		fmt.Sprintf("Detected a change in %s of %s; checking it", resource, service))
-	x.host.Step(executor.Check{Service: service, Resource: resource})
+	x.host.logResource(slog.LevelDebug, service, id,
+		fmt.Sprintf("Detected a change in %s of %s; checking it", id, service))
+	x.host.Step(executor.Check{Service: service, Resource: id})
 	for _, after := range recheckDelays {
 		x.host.d.Loop.After(after, func() { x.check(key) })
 	}

@@ -42,10 +42,11 @@ const (
 	inspectAfterFinding = 10 * time.Second
 )
 
-// queries are the questions for rivals (package rivals) that are under way. They belong to the loop.
+// queries holds the questions that are under way, and the state of the inspections. Only the daemon's event loop may
+// use it.
 type queries struct {
 	lastID uint64                         // the ID of this node's last question
-	asked  map[uint64]chan executor.Query // this node's questions
+	asked  map[uint64]chan executor.Query // the channels for the answers to this node's questions, by ID
 	// waiting are the replies that the next inspection sends. Each one takes effect only once.
 	waiting []func([]api.Finding)
 	// last is the last inspection that has finished.
@@ -102,8 +103,8 @@ func (h *daemonHost) rivals(r *http.Request) (any, error) {
 	return out, err
 }
 
-// queryMembers asks all members for their rivals, or the question of a preflight. It returns the nodes that were
-// asked, and the answers that have come within limit.
+// queryMembers sends the question of a preflight to all members, or asks them for their rivals if question is "". It
+// returns the nodes that were asked, and the answers that have come within limit.
 func (h *daemonHost) queryMembers(
 	ctx context.Context, question string, limit time.Duration,
 ) (nodes []cluster.NodeID, found map[cluster.NodeID][]api.Finding, err error) {
@@ -113,6 +114,7 @@ func (h *daemonHost) queryMembers(
 	err = h.whenManaging(ctx, func() error {
 		asked = h.Core().QueryTargets()
 		h.queries.lastID++
+		// The buffer has room for the answers of all nodes, because onQuery must not block the loop.
 		id, answers = h.queries.lastID, make(chan executor.Query, len(h.d.Conf().Nodes)+len(asked))
 		h.queries.asked[id] = answers
 		h.Step(executor.Query{Asker: h.Self(), ID: id, Preflight: []byte(question)})
@@ -141,18 +143,18 @@ func (h *daemonHost) queryMembers(
 }
 
 // onQuery takes a question to this node, or an answer to one of its own.
-func (h *daemonHost) onQuery(s executor.Query) {
-	if s.From == 0 && len(s.Preflight) > 0 {
-		h.answerPreflight(s)
+func (h *daemonHost) onQuery(q executor.Query) {
+	if q.From == 0 && len(q.Preflight) > 0 {
+		h.answerPreflight(q)
 		return
 	}
-	if s.From == 0 {
-		h.answerRivals(s)
+	if q.From == 0 {
+		h.answerRivals(q)
 		return
 	}
 	select {
-	case h.queries.asked[s.ID] <- s:
-	default: // it comes too late
+	case h.queries.asked[q.ID] <- q:
+	default: // The question has ended. Its channel is then nil, and never ready.
 	}
 }
 
@@ -168,7 +170,8 @@ func (h *daemonHost) answerRivals(q executor.Query) {
 	}
 	h.queries.waiting = append(h.queries.waiting, reply)
 	h.d.Loop.After(freshLimit, func() {
-		if last := h.queries.last; last.validFor(h.Resources(), h.d.Env.Clock.Now()) {
+		last := h.queries.last
+		if last.validFor(h.Resources(), h.d.Env.Clock.Now()) {
 			reply(last.found)
 		}
 	})
@@ -182,7 +185,7 @@ func (h *daemonHost) scheduleInspection() {
 	h.inspect()
 }
 
-// inspect examines this host for the questions that wait, and for the node's report.
+// inspect starts an inspection in the background, if one is wanted and none is running. It is called in the loop.
 func (h *daemonHost) inspect() {
 	wanted := len(h.queries.waiting) > 0 || h.queries.due
 	if h.queries.inspecting || !wanted {
@@ -210,18 +213,22 @@ func (h *daemonHost) inspect() {
 		if err := daemon.NoteRivals(h.d.Env.FS, found); err != nil {
 			h.d.Debugf("record what starts resources outside the cluster: %v", err)
 		}
-		h.d.Loop.Post(func() {
-			h.queries.last = inspection{resources, h.d.Env.Clock.Now(), found}
-			for _, reply := range replies {
-				reply(found)
-			}
-			pause := inspectEvery
-			if len(found) > 0 {
-				pause = inspectAfterFinding
-			}
-			h.queries.inspecting = false
-			h.queries.stopTimer = h.d.Loop.After(pause, h.scheduleInspection)
-			h.inspect()
-		})
+		h.d.Loop.Post(func() { h.finishInspection(resources, found, replies) })
 	}()
+}
+
+// finishInspection records the result of an inspection, sends the replies that have waited for it, and schedules the
+// next one. It is called in the loop.
+func (h *daemonHost) finishInspection(resources *resource.Set, found []api.Finding, replies []func([]api.Finding)) {
+	h.queries.last = inspection{resources, h.d.Env.Clock.Now(), found}
+	for _, reply := range replies {
+		reply(found)
+	}
+	pause := inspectEvery
+	if len(found) > 0 {
+		pause = inspectAfterFinding
+	}
+	h.queries.inspecting = false
+	h.queries.stopTimer = h.d.Loop.After(pause, h.scheduleInspection)
+	h.inspect() // Questions may have come in meanwhile.
 }

@@ -1,5 +1,9 @@
 //go:build linux
 
+// This file has the handlers of rgmanager's control socket. They run in the goroutines of the HTTP server. The "core"
+// is the state machine that manages the services, and only the daemon's event loop (the "loop") may touch it. So a
+// handler passes a function to inLoop or whenManaging.
+
 package rgmanagerhost
 
 import (
@@ -65,13 +69,13 @@ func (h *daemonHost) shutdown(ctx context.Context, in *api.Shutdown) (any, error
 	return nil, unixhttp.Refuse(http.StatusBadRequest, err)
 }
 
-// atMost lets so many clients at a time get an answer of h, 0 for any number, and
-// tells the others to try again, as rgmanager's attribute statusmax does.
+// atMost passes at most limit() requests at a time to h, and tells further clients to try again, as rgmanager's
+// attribute statusmax does. A limit of 0 allows any number.
 func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
-	var now atomic.Int64
+	var active atomic.Int64
 	return func(w http.ResponseWriter, r *http.Request) {
-		n := now.Add(1)
-		defer now.Add(-1)
+		n := active.Add(1)
+		defer active.Add(-1)
 		if most := limit(); most > 0 && n > int64(most) {
 			unixhttp.Fail(w, http.StatusServiceUnavailable, errors.New(api.ResultAgain.String()))
 			return
@@ -80,7 +84,8 @@ func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// inLoop runs f in the loop, once there is a core.
+// inLoop runs f in the loop, and returns its error. While there is no core yet, it answers that the daemon is
+// starting. If ctx ends first, f may still run later. So after an error, the caller must not read what f writes.
 func (h *daemonHost) inLoop(ctx context.Context, f func() error) error {
 	var err error
 	loopErr := h.d.Loop.Do(ctx, func() {
@@ -147,7 +152,7 @@ func (h *daemonHost) clusterStatus(ctx context.Context) (*api.Status, error) {
 	return merged, nil
 }
 
-// maxName bounds the name in a request: resource.RGNameMax with room.
+// maxName bounds the name of a service or a user in a request. It is well above resource.RGNameMax.
 const maxName = 256
 
 // request carries out what clusvcadm asks for a service.
@@ -175,7 +180,8 @@ func (h *daemonHost) requestAll(ctx context.Context, in *api.Request) (api.Answe
 		instances = h.Core().Instances(name)
 		disablesClone := instances != nil && in.Action == "disable"
 		if disablesClone && h.Core().StopFailed(name) {
-			// It failed before it became a clone, and the instances wait for its stop.
+			// A stop has failed before the service became a clone. The instances wait for that old record, so it is
+			// disabled with them.
 			instances = append(instances, name)
 		}
 		return nil
@@ -193,7 +199,7 @@ func (h *daemonHost) requestAll(ctx context.Context, in *api.Request) (api.Answe
 func (h *daemonHost) requestOne(ctx context.Context, in *api.Request, name string) (api.Answer, error) {
 	o := state.Options{Node: in.Target, ByDomain: in.ByDomain, Force: in.Force, Lenient: in.Lenient}
 	if in.Action == "enable" {
-		h.awaitPositions(ctx, name)
+		h.awaitPositions(ctx, name) // A promotion is decided by where the data of the database's instances end.
 	}
 	a, err := h.submit(ctx, state.NewServiceRequest(in.Action, name, o))
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
@@ -201,7 +207,7 @@ func (h *daemonHost) requestOne(ctx context.Context, in *api.Request, name strin
 		out.Unsaved = h.awaitSaved(ctx, name)
 	}
 	if err == nil && in.Action == "unfreeze" {
-		h.awaitRefresh(ctx, name, refreshWait)
+		h.awaitRefresh(ctx, name, refreshWait) // The nodes look for the service, which nobody has watched meanwhile.
 	}
 	return out, err
 }
@@ -214,7 +220,8 @@ func (h *daemonHost) submit(ctx context.Context, req state.Request) (executor.Re
 	})
 }
 
-// await calls send in the daemon's loop, and waits for the answer. send returns the function that cancels.
+// await calls send in the loop, and waits until the core calls answer. send returns a function that withdraws the
+// interest in the answer, which is called if ctx ends first.
 func (h *daemonHost) await(
 	ctx context.Context, send func(answer func(executor.Reply)) func(),
 ) (executor.Reply, error) {
@@ -236,12 +243,14 @@ func (h *daemonHost) await(
 	}
 }
 
-// unanswered returns the error for a request whose context has ended. A client that is still there has outlasted this
-// process.
+// unanswered returns the error for a request whose context has ended. Either the client has left, or this daemon is
+// ending. The text is for the second case.
 func unanswered(ctx context.Context) error {
 	return fmt.Errorf(`rgmanager on this node has stopped waiting for the result (%w); see "haobox status"`, ctx.Err())
 }
 
+// lock locks or unlocks all services. If in.Lock is nil, it only asks whether they are locked. Only that question is
+// answered with api.ResultYes, and all failures are negative.
 func (h *daemonHost) lock(ctx context.Context, in *api.Lock) (any, error) {
 	var req state.Request = state.QueryLock{}
 	if in.Lock != nil {
@@ -376,7 +385,7 @@ func (h *daemonHost) why(r *http.Request) (any, error) {
 // decisions returns decisions in the form of the API, with the names of their nodes.
 func (h *daemonHost) decisions(all []state.Decision) (out []api.Decision) {
 	for _, d := range all {
-		if d.To == 0 { // nothing was decided yet
+		if d.To == 0 { // The entry only records a request, which leaves the state as it is.
 			d.To = d.From
 		}
 		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: h.Core().TimeOfDay(d.At),
@@ -384,7 +393,7 @@ func (h *daemonHost) decisions(all []state.Decision) (out []api.Decision) {
 		if d.Node != 0 {
 			x.Node = h.nodeName(d.Node)
 		}
-		if d.ReceivedAt != 0 {
+		if d.ReceivedAt != 0 { // That is the same moment in milliseconds, if this process has seen it.
 			x.Time = time.UnixMilli(d.ReceivedAt).UTC()
 		}
 		for _, c := range d.Candidates {

@@ -18,10 +18,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Name is the daemon's name, whatever it is called by (clurgmgrd).
+// Name is the daemon's name, even if it was started under its old one, clurgmgrd.
 const Name = "rgmanager"
 
-// exitDisabled is the original's exit status when cluster.conf disables rgmanager.
+// exitDisabled is the exit status when cluster.conf disables rgmanager, as with the rgmanager of RHEL 6.
 const exitDisabled = 2
 
 // Options are the settings of the command line.
@@ -45,10 +45,13 @@ type Options struct {
 // Run runs the daemon until it ends. args is the command line, with which the daemon is started
 // again in the background or under its watchdog.
 func Run(ctx context.Context, env platform.Env, args []string, o Options) error {
+	// An error is not fatal here, because daemon.Run reads the configuration again and reports it.
 	conf, err := localnode.RunningConfig(env)
 	if err == nil && conf.RM.Disabled {
 		return exit.Errorf(exitDisabled, "rgmanager disabled in configuration; not starting")
 	}
+	// The watchdog is a parent process that reboots the node if the daemon is killed. It sets guardedVariable for its
+	// child, so that the child starts no further watchdog.
 	wantsWatchdog := o.StrictExit && !o.NoWatchdog && !o.Debug
 	if wantsWatchdog && env.Getenv(guardedVariable) == "" {
 		return runWatchdog(ctx, env, args, o)

@@ -15,7 +15,7 @@ import (
 // the pill and resets its node. The other nodes assume that this has happened, so a node without a working sbd could
 // keep running services that they take over.
 
-// sbdPause is between two looks at sbd. It is how long the other nodes may trust one that has ended. Our choice.
+// sbdPause is the time between two checks of sbd, and so how long its end can go unnoticed. Our choice.
 const sbdPause = 2 * time.Second
 
 // awaitSBD waits until sbd can fence this node, and returns an error if the daemon ends first. It does not wait if an
@@ -30,14 +30,15 @@ func (h *daemonHost) awaitSBD(ctx context.Context, node string) error {
 		}
 	})
 	var watch daemon.SBDWatch
-	told := ""
+	loggedFault := "" // A fault that lasts is logged only once.
 	checkSBD := func() (good bool) {
 		fault := watch.Look(ctx, h.d.Env, h.d.Conf(), node)
 		if fault == nil {
-			told = ""
-		} else if ctx.Err() == nil && fault.Error() != told {
-			told = fault.Error()
-			h.d.Errorf("fence_sbd cannot fence this node: %s; rgmanager will not join the cluster without sbd", told)
+			loggedFault = ""
+		} else if ctx.Err() == nil && fault.Error() != loggedFault {
+			loggedFault = fault.Error()
+			h.d.Errorf("fence_sbd cannot fence this node: %s; rgmanager will not join the cluster without sbd",
+				loggedFault)
 		}
 		return fault == nil
 	}
@@ -54,7 +55,7 @@ func (h *daemonHost) awaitSBD(ctx context.Context, node string) error {
 	}
 	go func() {
 		for awaitSBDCheck(ctx, h.d.Env.Clock, configured(), reloaded) == nil {
-			checkSBD()
+			checkSBD() // Look puts the result into this node's report, from which the other nodes learn of a fault.
 		}
 	}()
 	return nil

@@ -27,7 +27,7 @@ import (
 // itself. Our choice: a disk that hangs must not hold up a failover.
 const settingsWriteLimit = time.Second
 
-// settingsWriter is the state of writing api.SettingsFile.
+// settingsWriter is the state of writing api.SettingsFile. Only the daemon's loop touches its fields.
 type settingsWriter struct {
 	pending *state.SavedSettings // what the file should have; nil if it has that
 	writing *state.SavedSettings // what is being written; nil unless a write is under way
@@ -37,7 +37,8 @@ type settingsWriter struct {
 	saved   []state.Setting      // what the file has
 }
 
-// loadSettings reads the settings that were saved on this node.
+// loadSettings reads the settings that were saved on this node. It returns none if the file is missing or damaged, or
+// belongs to a cluster with another name.
 func (h *daemonHost) loadSettings() state.SavedSettings {
 	var saved state.SavedSettings
 	text, err := h.d.Env.FS.ReadFile(api.SettingsFile)
@@ -71,7 +72,7 @@ func (h *daemonHost) loadAdoptedAttributes() (all []api.Attribute) {
 	return all
 }
 
-// saveSettings saves the settings.
+// saveSettings carries out the core's request to save the settings. They replace any that are still pending.
 func (h *daemonHost) saveSettings(a executor.SaveSettings) {
 	h.settings.pending = &state.SavedSettings{Cluster: h.Conf().Name, Settings: a.Settings, Clock: a.Clock}
 	h.settings.urgent = h.settings.urgent || !a.Background
@@ -80,35 +81,37 @@ func (h *daemonHost) saveSettings(a executor.SaveSettings) {
 
 // writeSettings writes the pending settings, unless an earlier write still hangs.
 func (h *daemonHost) writeSettings() {
-	x, files := &h.settings, h.d.Env.FS
+	writer, files := &h.settings, h.d.Env.FS
 	h.collectWrite()
-	if x.pending == nil || x.writing != nil {
+	if writer.pending == nil || writer.writing != nil {
 		return
 	}
-	saved, written, urgent := x.pending, make(chan error, 1), x.urgent
-	x.writing, x.written, x.urgent = saved, written, false
+	saved, result, urgent := writer.pending, make(chan error, 1), writer.urgent
+	writer.writing, writer.written, writer.urgent = saved, result, false
 	go func() {
 		text, _ := json.MarshalIndent(saved, "", "\t")        // texts and numbers cannot fail
 		_ = files.MkdirAll(path.Dir(api.SettingsFile), 0o755) // the write reports it
 		err := files.WriteFile(api.SettingsFile, append(text, '\n'), 0o644)
-		written <- err
-		if err == nil { // after a failure, the next refresh tries again
+		result <- err
+		// Let the loop collect the result, and write any newer settings. A failure is left to the loop's periodic
+		// work, which calls writeSettings too, so that a broken disk causes no busy loop.
+		if err == nil {
 			h.d.Loop.Post(h.writeSettings)
 		}
 	}()
-	if x.lastErr != nil || !urgent {
+	if writer.lastErr != nil || !urgent {
 		return
 	}
 	late, stop := h.d.Env.Clock.After(settingsWriteLimit)
 	defer stop()
 	select {
-	case err := <-written:
+	case err := <-result:
 		h.settingsWritten(err)
 	case <-late:
 	}
 }
 
-// collectWrite takes the result of a write that nobody has waited for.
+// collectWrite takes the result of a write that nobody has waited for. It does nothing if there is none.
 func (h *daemonHost) collectWrite() {
 	select {
 	case err := <-h.settings.written:
@@ -119,21 +122,21 @@ func (h *daemonHost) collectWrite() {
 
 // settingsWritten takes the result of a write.
 func (h *daemonHost) settingsWritten(err error) {
-	x := &h.settings
-	written, failedBefore := x.writing, x.lastErr != nil
-	x.writing, x.lastErr = nil, err
+	writer := &h.settings
+	written, failedBefore := writer.writing, writer.lastErr != nil
+	writer.writing, writer.lastErr = nil, err
 	if err != nil {
 		if !failedBefore {
 			h.d.Errorf("save what is disabled, frozen or on standby: %v; trying again", err)
 		}
 		return
 	}
-	if x.pending == written { // No newer settings have come during the write.
-		x.pending = nil
+	if writer.pending == written { // No newer settings have come during the write.
+		writer.pending = nil
 	}
-	x.saved = written.Settings
+	writer.saved = written.Settings
 	// This comes last, because the core may answer with the next SaveSettings.
-	h.Step(executor.SettingsSaved{Settings: x.saved})
+	h.Step(executor.SettingsSaved{Settings: writer.saved})
 }
 
 // isUnsaved reports whether the settings in force for a subject differ from those in the file, whenever they were
@@ -141,7 +144,7 @@ func (h *daemonHost) settingsWritten(err error) {
 func (x *settingsWriter) isUnsaved(name string) bool {
 	inForce := func(all []state.Setting) (on []state.Setting) {
 		for _, c := range all {
-			c.MadeAt = 0
+			c.MadeAt = 0 // c is a copy. The time must not count in the comparison.
 			if c.Name == name && c.On {
 				on = append(on, c)
 			}
@@ -156,17 +159,17 @@ func (x *settingsWriter) isUnsaved(name string) bool {
 // itself can fail only because ctx or the loop has ended.
 func (h *daemonHost) awaitSaved(ctx context.Context, name string) string {
 	const pollInterval = 100 * time.Millisecond // our choice
-	x := &h.settings
+	writer := &h.settings
 	for waited := range platform.Poll(ctx, h.d.Env.Clock, pollInterval, api.SaveLimit) {
 		var unsaved, failed bool
 		err := h.inLoop(ctx, func() error {
 			h.collectWrite()
-			if waited == 0 && x.lastErr != nil {
-				h.writeSettings() // the disk may have been repaired
+			if waited == 0 && writer.lastErr != nil {
+				h.writeSettings() // The disk may have been repaired, so the first round tries once more.
 			}
-			unsaved = x.isUnsaved(name)
-			failed = x.lastErr != nil && x.writing == nil
-			return x.lastErr
+			unsaved = writer.isUnsaved(name)
+			failed = writer.lastErr != nil && writer.writing == nil
+			return writer.lastErr
 		})
 		switch {
 		// The function above may then still be running, so this case must come before those that read its results.

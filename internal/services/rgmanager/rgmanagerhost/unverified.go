@@ -25,13 +25,14 @@ const (
 	rollbackLimit = 10 * time.Second
 	// statusLimit is how long after its start a changed script may still say that it is not running.
 	statusLimit = 3 * time.Second
-	// verifyPause is the time between two looks during either wait.
-	verifyPause = 50 * time.Millisecond
+	// rollbackPause and statusPause are the times between two polls during these waits.
+	rollbackPause = 50 * time.Millisecond
+	statusPause   = 250 * time.Millisecond
 )
 
-// unverifiedChange runs the agents of the services that a pending change alters. It is safe for concurrent use.
+// unverifiedChange remembers the starts that have failed under a pending change. It is safe for concurrent use.
 type unverifiedChange struct {
-	// failed has, for each service whose start has failed, the version of that change.
+	// failed maps the name of such a service to the version of that change, an int.
 	failed sync.Map
 }
 
@@ -56,9 +57,10 @@ func (h *daemonHost) runAgent(
 		return res
 	}
 	p, found := configapply.ReadPending(h.d.Env)
-	if !found || p.Origin.Forced {
+	if !found || p.Origin.Forced { // A forced change is never rolled back.
 		return res
 	}
+	// A Partial service already lacked some of its resources, so its failure is not blamed on the change.
 	alters := func(e configapply.Expectation) bool { return e.Service == service && e.Changed && !e.Partial }
 	if p.Version != h.d.Conf().Version || !slices.ContainsFunc(p.Services, alters) {
 		return res
@@ -72,19 +74,19 @@ func (h *daemonHost) runAgent(
 	return res
 }
 
-// confirmStart makes a failure of the start of a script that then says that it is not running. Our own agents and
-// those of OCF prove their starts.
+// confirmStart checks the status of a script whose start has succeeded. If the check still fails after statusLimit, it
+// returns the start as failed, and otherwise unchanged. Our own agents and those of OCF prove their starts themselves.
 func (h *daemonHost) confirmStart(
 	ctx context.Context, start resourceexec.Result, status resourceexec.Job,
 ) resourceexec.Result {
-	status.ExpectFailure = true
+	status.ExpectFailure = true // The first checks may fail, which needs no notice in the log.
 	for began := h.d.Env.Clock.Now(); ; {
 		res := h.runs.runner.Run(ctx, status)
 		inconclusive := res.Unknown || res.Canceled || res.TimedOut
 		if res.Exit == 0 || inconclusive {
 			return start
 		}
-		if err := h.d.Env.Clock.Sleep(ctx, 5*verifyPause); err != nil {
+		if err := h.d.Env.Clock.Sleep(ctx, statusPause); err != nil {
 			return start
 		}
 		if h.d.Env.Clock.Now().Sub(began) > statusLimit {
@@ -100,7 +102,7 @@ func (h *daemonHost) awaitRollback(ctx context.Context, service string, version 
 		service, version, phrase.Duration(rollbackLimit))
 	ctx, cancel := context.WithTimeout(ctx, rollbackLimit)
 	defer cancel()
-	for range platform.Poll(ctx, h.d.Env.Clock, verifyPause, platform.NoLimit) {
+	for range platform.Poll(ctx, h.d.Env.Clock, rollbackPause, platform.NoLimit) {
 		var inUse int
 		err := h.d.Loop.Do(ctx, func() { inUse, _ = h.Core().ConfigProgress() })
 		_, pending := configapply.ReadPending(h.d.Env)

@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file answers a request only when its service serves, and takes back a move that has broken it.
+// This file answers a request only once its service is healthy, and takes back a move that has broken the service.
 
 package rgmanagerhost
 
@@ -23,7 +23,7 @@ const servingPause = 100 * time.Millisecond
 // requestVerified carries out a request with Verify. The work goes on if the client leaves, so that an interrupted
 // move is taken back all the same.
 func (h *daemonHost) requestVerified(ctx context.Context, in api.Request) (api.Answer, error) {
-	var a api.Answer
+	var a api.Answer // It may be read only after done has delivered.
 	done := make(chan error, 1)
 	go func() {
 		var err error
@@ -38,6 +38,9 @@ func (h *daemonHost) requestVerified(ctx context.Context, in api.Request) (api.A
 	}
 }
 
+// requestAndVerify carries out a request, and waits for the verdict on the service's health. If the service has not
+// passed, or has returned to its old node by itself, the answer says so. If it was healthy before a move and is not
+// afterwards, it is moved back.
 func (h *daemonHost) requestAndVerify(ctx context.Context, in api.Request) (api.Answer, error) {
 	before, err := h.summary(ctx, in.Service)
 	if err != nil {
@@ -56,6 +59,7 @@ func (h *daemonHost) requestAndVerify(ctx context.Context, in api.Request) (api.
 		return a, err
 	}
 	moves := in.Action == "relocate" || in.Action == "migrate"
+	// There are three owners: before.Owner is the old one, a.Owner the one after the request, and s.Owner the present.
 	cameBack := s.Owner == before.Owner && s.Owner != a.Owner
 	switch {
 	case v.State != verify.Passed:
@@ -84,7 +88,7 @@ func (h *daemonHost) requestAndVerify(ctx context.Context, in api.Request) (api.
 	return a, nil
 }
 
-// awaitVerdict waits up to limit until it is decided whether a service has come through.
+// awaitVerdict waits until a service has passed or failed. After limit, it returns the verdict that is still pending.
 func (h *daemonHost) awaitVerdict(
 	ctx context.Context, name string, limit time.Duration,
 ) (s *api.Service, v verify.Verdict, err error) {
@@ -93,7 +97,9 @@ func (h *daemonHost) awaitVerdict(
 		if s, err = h.summary(ctx, name); err != nil {
 			return nil, v, err
 		}
-		subject := verify.Subject{Service: s, Terms: verify.Terms{Partial: true}} // The answer tells of missing parts.
+		// The service may run without some of its parts, because the answer to the request has reported those. Judge
+		// returns one verdict for each subject, and the empty status keeps it from waiting for other services.
+		subject := verify.Subject{Service: s, Terms: verify.Terms{Partial: true}}
 		v = watch.Judge(h.d.Env.Clock.Now(), new(api.Status), subject)[0]
 		if !v.Pending() {
 			break

@@ -17,27 +17,29 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// guardedVariable tells a process that another one watches it.
+// guardedVariable is set in the environment of the watchdog's child, so that the child starts no further watchdog.
 const guardedVariable = "HAOBOX_RGMANAGER_GUARDED"
 
-// killallWait is how long the watchdog waits after a SIGKILL of its child, so
-// that an administrator's killall reaches it, too (rgmanager 3.0.12).
+// killallWait is how long the watchdog waits after a SIGKILL of its child. An administrator's "killall -9 rgmanager"
+// then has time to end the watchdog too, which avoids the reboot. rgmanager 3.0.12 does the same.
 const killallWait = 3 * time.Second
 
 // runWatchdog is the watchdog of --strict-exit. It runs the daemon as its child, and reboots this
 // host if a signal ends the child.
 func runWatchdog(ctx context.Context, env platform.Env, args []string, o Options) error {
-	ctx = context.WithoutCancel(ctx)
-	systemd.OpenWatchdog(env.Getenv).Disable() // Such a daemon cannot be restarted without harm to its services.
+	ctx = context.WithoutCancel(ctx) // SIGTERM ends ctx, but is only passed on: the child decides when to exit.
+	// With --strict-exit, a restart stops the services. So systemd's own watchdog must not restart this daemon.
+	systemd.OpenWatchdog(env.Getenv).Disable()
 	signals := make(chan os.Signal, 8)
 	signal.Notify(signals, syscall.SIGHUP, syscall.SIGTERM, syscall.SIGINT)
 	defer signal.Stop(signals)
-	words := slices.Clone(args)
-	// Under systemd it stays in the foreground without that, and logs once.
+	childArgs := slices.Clone(args)
+	// The child must stay in the foreground to be watched. Under systemd it does so anyway, and -f would only repeat
+	// each log line on standard error.
 	if !o.Foreground && env.Getenv("NOTIFY_SOCKET") == "" {
-		words = append(words, "-f")
+		childArgs = append(childArgs, "-f")
 	}
-	p, err := env.Runner.Start(ctx, platform.Cmd{Path: "/proc/self/exe", Args: words,
+	p, err := env.Runner.Start(ctx, platform.Cmd{Path: "/proc/self/exe", Args: childArgs,
 		Env: append(env.Environ(), guardedVariable+"=1"), Stdout: env.Stdout, Stderr: env.Stderr})
 	if err != nil {
 		return exit.Errorf(1, "rgmanager: start the daemon: %w", err)
