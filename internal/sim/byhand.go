@@ -17,7 +17,8 @@ import (
 const handLimit = 45 * time.Second
 
 // switchByHand has an administrator freeze a service or begin maintenance mode, move the service with its own tools,
-// and hand it back. All rules hold throughout, and the service must stay where it was put.
+// and hand it back. The simulator's invariants must hold throughout, and the service must stay where it was put. The
+// move comes in the first half of handLimit, the return in the second, and the check another handLimit later.
 func (w *world) switchByHand(s *service, to *host) {
 	from := w.host(s.node)
 	if from == nil || from == to {
@@ -44,6 +45,7 @@ func (w *world) switchByHand(s *service, to *host) {
 // mayMoveByHand reports whether the cluster is healthy and idle, and its placement rules allow the service on the
 // host.
 func (w *world) mayMoveByHand(s *service, to *host) bool {
+	// An instance of a clone cannot move. A keepOnAdd service is one that rgmanager does not stop at its own start.
 	if s.instanceNode != 0 || s.keepOnAdd {
 		return false
 	}
@@ -58,12 +60,16 @@ func (w *world) mayMoveByHand(s *service, to *host) bool {
 	if slices.ContainsFunc(st.Services, unusual) || !w.check.eligible(&st, s, to) {
 		return false
 	}
-	return !slices.ContainsFunc(w.databases, func(d *database) bool {
+	// The administrator switches only databases without synchronous replication, and only to a running instance.
+	cannotSwitch := func(d *database) bool {
 		if !slices.Contains(s.Promotes, d.clone) {
 			return false
 		}
 		return d.synchronous() || !d.on(to.name).runs()
-	}) && !slices.ContainsFunc(w.services, func(o *service) bool { return o.avoids(s) && o.touches(to) })
+	}
+	// A service that must not run beside s has resources on the target.
+	inTheWay := func(o *service) bool { return o.avoids(s) && o.touches(to) }
+	return !slices.ContainsFunc(w.databases, cannotSwitch) && !slices.ContainsFunc(w.services, inTheWay)
 }
 
 // healthyApartFromHandWork reports whether the network is whole, and every host is a working member. Unlike healthy,
@@ -74,7 +80,8 @@ func (w *world) healthyApartFromHandWork() bool {
 
 // handOver returns the requests with which a host takes a service from the cluster, and those that give it back.
 func (w *world) handOver(s *service, h *host) (leave, resume []state.Request) {
-	if w.chance(40) {
+	const maintenancePercent = 40 // The other moves freeze the service, and the instances that it promotes.
+	if w.chance(maintenancePercent) {
 		w.count("moves in maintenance mode")
 		begin := state.BeginMaintenance{Until: h.now().Add(time.Hour).Unix()}
 		return []state.Request{begin}, []state.Request{state.EndMaintenance{}}
@@ -118,9 +125,11 @@ func (ck *checker) checkAccepted(s *service, moved bool, to *host) {
 	}
 	ck.w.count("accepted moves")
 	st := to.rgmanager.Core().Status()
-	if s.node != to.id || !slices.ContainsFunc(st.Services, func(x api.Service) bool {
+	startedThere := func(x api.Service) bool {
 		return x.Name == s.name && x.Owner == to.id && x.State == api.ServiceStarted
-	}) {
+	}
+	if s.node != to.id || !slices.ContainsFunc(st.Services, startedThere) {
+		// The name of the rule says that rgmanager must look where a service runs before it acts.
 		ck.w.violation("looks first", "%s was moved to %s by hand, and is not started there %v later",
 			s.name, to.name, handLimit)
 	}

@@ -18,17 +18,19 @@ import (
 //   - "green means served": "haobox status" does not exit with 0 while a wanted service stays down.
 //
 // A service "serves" while all resources that its clients need are up on one host. It is "steady" once it has served
-// for longer than a defect needs to show. A part is one resource. All limits are our own choice.
+// for longer than a defect needs to show. A part is one resource. Its key in host.parts is "SERVICE/PART". A sensor is
+// a service with only ping resources. All limits are our own choice.
 
 const (
 	// peopleLimit is how long the simulated administrator needs, after the faults have ended, to undo earlier requests
 	// such as a freeze or a standby (see world.repair).
 	peopleLimit = 5 * time.Minute
 	// loopWindow and loopLimit say what a loop is: so many starts, promotions or demotions of one resource on one
-	// node, with no fault or request between them. Retries that begin at once and back off to a minute need half.
+	// node, with no fault or request between them. Retries that begin at once and back off to a minute reach only half
+	// of that limit.
 	loopWindow = 5 * time.Minute
 	loopLimit  = 24
-	// resetWindow and resetLimit say the same of a node that has itself fenced: twice for each defect.
+	// resetWindow and resetLimit say the same for a node that asks to be fenced. Each defect may cause that twice.
 	resetWindow = 20 * time.Minute
 	resetLimit  = 2 * maxDefects
 	// shownRepeats is how often an action may be repeated before the status must count a failure.
@@ -64,9 +66,11 @@ type repeat struct {
 }
 
 // loadMembers notes what the rules of this file need to know about the resources of a service. Its "members" are the
-// resources that are checked regularly, and so can have a defect.
+// resources that are checked regularly, and so can have a defect. The "vital" ones are those that its clients need.
+// noticeLimit is how long its checks need to find a failure.
 func (s *service) loadMembers(top *resource.Node) {
-	s.members, s.vital, s.noticeLimit, s.hardRecovery = nil, nil, 0, top.Service().HardRecovery
+	s.members, s.vital, s.noticeLimit = nil, nil, 0
+	s.hardRecovery = top.Service().HardRecovery
 	top.All(func(n *resource.Node) {
 		if n.Resource.Rule.Type == "service" || !slices.Contains(s.parts, n.ID()) {
 			return
@@ -107,7 +111,8 @@ func checkInterval(n *resource.Node) (least time.Duration) {
 	return least
 }
 
-// steadyAfter is the time after which a defect would have ended a service that runs.
+// steadyAfter is the time after which a defect would have ended a service that runs. holdLimit is how long a defective
+// action seems to have worked.
 func (s *service) steadyAfter() time.Duration { return s.noticeLimit + 2*holdLimit }
 
 // observeClients follows where a service serves.
@@ -126,7 +131,7 @@ func (ck *checker) observeClients(s *service) {
 	if at == c.servedOn {
 		return
 	}
-	if ck.steady(s) {
+	if ck.steady(s) { // It was steady until now, so a new outage begins.
 		c.troubledSince, c.triedOn = now, []*host{ck.w.host(c.servedOn)}
 	}
 	c.servedOn, c.since = at, now
@@ -180,9 +185,8 @@ func (ck *checker) recent(times []time.Duration) []time.Duration {
 func (ck *checker) watchStatus(round int) {
 	ck.w.sim.After(statusEvery, func() { ck.watchStatus(round + 1) })
 	h := ck.w.hosts[round%len(ck.w.hosts)]
-	if !h.ready() || !slices.ContainsFunc(ck.w.services, func(s *service) bool {
-		return ck.overdue(s) || ck.repeated(s) != nil
-	}) {
+	mustBeShown := func(s *service) bool { return ck.overdue(s) || ck.repeated(s) != nil }
+	if !h.ready() || !slices.ContainsFunc(ck.w.services, mustBeShown) {
 		return
 	}
 	st := h.rgmanager.Core().Report()
@@ -200,7 +204,8 @@ func (ck *checker) watchStatus(round int) {
 					h.name, s.name, x.State, (ck.w.sim.Now() - s.clients.troubledSince).Round(time.Second))
 			}
 		}
-		if r := ck.repeated(s); r != nil && x.State != api.ServiceDisabled {
+		r := ck.repeated(s)
+		if r != nil && x.State != api.ServiceDisabled {
 			ck.w.count("statuses in a loop")
 			ck.checkShown(h, page, s, r)
 		}
@@ -241,8 +246,9 @@ func (ck *checker) wanted(st *executor.Status, s *service, x api.Service) bool {
 	case x.State == api.ServiceDisabled: // After other faults, the cluster may have forgotten who disabled it.
 		return !s.userDisable && !ck.w.cfg.Conf.RM.CentralProcessing && ck.onlyDefects()
 	case x.State == api.ServiceStopped:
-		rests := func(n executor.NodeStatus) bool { return n.Standby && n.ID == s.instanceNode }
-		return !slices.ContainsFunc(st.Nodes, rests) && ck.hasEligibleNode(st, s)
+		// The instance of a clone is not wanted while its own node is in standby.
+		ownNodeInStandby := func(n executor.NodeStatus) bool { return n.Standby && n.ID == s.instanceNode }
+		return !slices.ContainsFunc(st.Nodes, ownNodeInStandby) && ck.hasEligibleNode(st, s)
 	}
 	return true
 }
@@ -255,6 +261,7 @@ func (ck *checker) repeated(s *service) *repeat {
 	}
 	for _, r := range s.clients.repeats {
 		at := ck.recent(r.at)
+		// The loop must be long enough, and still be going on.
 		if len(at) > shownRepeats && ck.w.sim.Now()-at[len(at)-1] < holdLimit {
 			return &repeat{h: r.h, part: r.part, action: r.action, at: at}
 		}

@@ -47,7 +47,7 @@ func (h *host) now() time.Time {
 	return reading(h.w.now().Add(h.clockError), h.w.sim.Now()+h.clockGain+time.Duration(h.id)*time.Hour)
 }
 
-// startClocks sets the clocks wrong, and has them jump from now on.
+// startClocks sets the clocks wrong, and has them jump from now on, unless the scenario asks for true clocks.
 func (w *world) startClocks() {
 	if w.sameClocks {
 		return
@@ -65,7 +65,7 @@ func (w *world) startClocks() {
 	w.sim.After(jumpEvery/4, next)
 }
 
-// setClock gives the host's clock a new error: none, one of seconds, or one of hours.
+// setClock gives the host's clock a new error: none, up to a minute, or, in half of all cases, up to maxClockError.
 func (h *host) setClock() {
 	r := h.w.clockRNG
 	most := []time.Duration{0, time.Minute, maxClockError, maxClockError}[r.IntN(4)]
@@ -96,6 +96,7 @@ func (h *host) jumpClock() {
 	h.tick()
 }
 
+// tick makes the host's daemons read the clock.
 func (h *host) tick() {
 	if h.rgmanager != nil {
 		h.rgmanager.Step(executor.Tick{})
@@ -149,6 +150,8 @@ func (s *story) slewClock(fast *host) {
 	const step = 5 * time.Second
 	const gain = step / 12 // chrony slews a clock by at most a twelfth.
 	s.w.count("fast clocks")
+	// The nodes compare their clocks every ShareClockEvery. The clock gains for one such period, and the rest of the
+	// loop covers the next comparison.
 	for t := time.Duration(0); t < 2*cluster.ShareClockEvery+2*step; t += step {
 		if t < cluster.ShareClockEvery {
 			fast.clockError, fast.clockGain = fast.clockError+gain, fast.clockGain+gain
@@ -158,7 +161,8 @@ func (s *story) slewClock(fast *host) {
 	}
 }
 
-// rebootInMaintenance reboots no host, all of them, or one that comes back with another clock.
+// rebootInMaintenance does one of three things, with equal chances: it reboots all hosts, or it reboots one that comes
+// back with another clock, or it does nothing.
 func (s *story) rebootInMaintenance() {
 	switch h := s.w.anyHost(); s.w.rng.IntN(3) {
 	case 0:
@@ -172,7 +176,8 @@ func (s *story) rebootInMaintenance() {
 	}
 }
 
-// checkDates checks that each host of a healthy cluster dates events by its own clock, and so within the story.
+// checkDates checks that each host of a healthy cluster dates events by its own clock, and so within the story. The
+// caller has made sure that both daemons are running on every host.
 func (ck *checker) checkDates() {
 	const gained = 5 * time.Minute // more than all fast clocks of a story
 	for _, h := range ck.w.hosts {

@@ -25,15 +25,15 @@ const linkDelay = 3 * time.Millisecond
 // timeline is the part of a log that one promotion has written.
 type timeline struct {
 	id   uint32
-	fork position // where it began
+	fork position // It is the end of the log that the timeline continues.
 	// inSplit says that it began while the network was split, so the other side may never hear of it.
 	inSplit bool
 }
 
 // position is the end of a log. The zero value is the empty log.
 type position struct {
-	line    *timeline
-	commits int
+	line    *timeline // It is nil before the first promotion.
+	commits int       // It counts from the start of the log, across all timelines.
 }
 
 // has reports whether the log p contains all commits of the log o. It walks back through the forks of p until it is on
@@ -69,7 +69,8 @@ type database struct {
 	// misled says that a replica's data, or rgmanager's record of it, may be wrong, so that an administrator may be
 	// needed; see datadamage.go.
 	misled bool
-	// ambush says that the link of the next standby stalls as it is chosen, and that its primary dies then.
+	// ambush is a fault that has yet to strike: the link of the next standby stalls as it is chosen, and its primary
+	// dies then.
 	ambush bool
 }
 
@@ -80,7 +81,7 @@ func (d *database) synchronous() bool { return d.score == "" }
 type replica struct {
 	db  *database
 	h   *host
-	key string // in host.parts
+	key string // It names the resource in host.parts, which says whether the server is up.
 	// log and source are on the disk. source is whom it follows, or nil.
 	log    position
 	source *replica
@@ -88,9 +89,9 @@ type replica struct {
 	flushed int
 
 	promoted bool
-	waitsFor *replica            // nil if commits wait for nobody
-	reported []resource.Follower // by the last followersQuery
-	wroteAt  time.Duration
+	waitsFor *replica            // It is the synchronous standby, or nil if commits wait for nobody.
+	reported []resource.Follower // These are the standbys that the agent has last reported.
+	wroteAt  time.Duration       // It is when a primary last sent its log.
 	// stalledUntil is when its link carries data again. Until noticedAt, a primary still lists it as a follower.
 	stalledUntil, noticedAt time.Duration
 	// frozenUntil is when its disk writes again, and fullUntil when it has room for a promotion again. fullSeen says
@@ -170,7 +171,7 @@ func (r *replica) streams(p *replica) bool {
 
 func (r *replica) frozen() bool { return r.h.w.sim.Now() < r.frozenUntil }
 
-// report returns a log of this replica as Report.Position.
+// report converts a log of this replica to the position that an agent reports: its history of timelines, and its end.
 func (r *replica) report(log position) *resource.Position {
 	var history []resource.Timeline
 	for t := log.line; t != nil; t = t.fork.line {
@@ -233,7 +234,9 @@ func (r *replica) acknowledge() {
 	d.acked = r.log
 }
 
-// promote promotes a server that runs.
+// promote makes a running server the primary, whose commits wait for standby, or for nobody if that is nil. On a
+// primary it only changes the standby. It reports a violation if there is another primary, or if commits would be
+// lost.
 func (r *replica) promote(standby *replica) {
 	d, w := r.db, r.h.w
 	r.waitsFor, r.relapsed = standby, false
@@ -258,7 +261,7 @@ func (r *replica) promote(standby *replica) {
 	r.promoted, r.source, d.everPromoted = true, nil, true
 	d.timelines++
 	line := &timeline{id: d.timelines + 1, fork: r.log, inSplit: w.partitioned}
-	r.log = position{line, r.log.commits + 1} // the record that ends the recovery
+	r.log = position{line, r.log.commits + 1} // A promotion writes one record itself.
 	r.showRole()
 }
 
@@ -297,14 +300,15 @@ func (r *replica) follow(facts *resource.Instance) (report resource.Report, ok b
 		return report, false
 	case !p.log.has(r.log):
 		r.h.w.count("rewinds")
-		for !p.log.has(r.log) {
+		for !p.log.has(r.log) { // Every log has the empty one, so this ends before line is nil.
 			r.log = r.log.line.fork
 		}
 	}
 	return report, true
 }
 
-// safePosition returns Report.Position of a primary.
+// safePosition returns the position that a primary reports: that of its synchronous standby, or its own if it has
+// none. It returns nil while the standby has not reached the primary's timeline.
 func (r *replica) safePosition(standby *replica) *resource.Position {
 	switch {
 	case standby == nil:
@@ -315,7 +319,7 @@ func (r *replica) safePosition(standby *replica) *resource.Position {
 	return nil
 }
 
-// followers returns Report.Followers of a primary.
+// followers returns the standbys that a primary believes to be streaming, sorted by node.
 func (r *replica) followers() (all []resource.Follower) {
 	for _, s := range r.db.replicas {
 		stallUnnoticed := s.connected(r) && r.h.w.sim.Now() < s.noticedAt
@@ -358,6 +362,7 @@ func (w *world) roleOn(h *host, clone string) *service {
 func (w *world) noteSplit(side []cluster.NodeID) {
 	if len(w.databases) > 0 {
 		w.replicateData()
-		w.side, w.linksCut = side, w.chance(70)
+		const cutPercent = 70
+		w.side, w.linksCut = side, w.chance(cutPercent)
 	}
 }

@@ -15,14 +15,14 @@ import (
 // This file simulates the resource agent of a replicated database, on top of the model in data.go. A replica is the
 // database on one host; a role is the service that promotes it. There are two kinds of database. A synchronous one has
 // data. An OCF one has no data, and tells rgmanager a promotion score instead.
+//
+// Below, w is the simulated world, h one of its hosts, p the rgmanager on that host, and r a replica. A story is one
+// run of the simulation. p.After schedules a call in simulated time, and w.upTo and w.chance draw random numbers.
 
 // syncLimit is how long the action sync waits for a standby that does not catch up.
 const syncLimit = 2 * time.Second
 
 // dataAgent returns the agent for an action of a promotable resource, or nil if the ordinary agent handles the action.
-//
-// The agent runs in two halves, each of a random length, and has its effect between them. So an agent that fails or is
-// killed may already have had its effect.
 func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 	h, w, action := p.h, p.h.w, a.Call.Action
 	if a.Call.Instance == nil || !slices.Contains(dataActions, action) {
@@ -37,65 +37,105 @@ func (p *rgmanagerProcess) dataAgent(a executor.RunAgent) rgmanager.Agent {
 	if quiet && asksPrimary {
 		return (&followersQuery{p: p, r: r, facts: &facts}).start
 	}
-	// flow lets the clients commit and the data move, just before and after the effect. Idle clients commit only
-	// around changes, and a check is none.
-	flow := w.replicateData
-	if w.idleClients && action == "status" {
-		flow = func() {}
+	run := &dataAgentRun{p: p, r: r, request: a, facts: &facts, flow: w.replicateData}
+	if w.idleClients && action == "status" { // Idle clients commit only around changes, and a check is none.
+		run.flow = func() {}
 	}
-	return func(ended func(executor.AgentEnded)) (kill func()) {
-		over, result := false, executor.AgentEnded{Exit: 1}
-		p.runningAgents++
-		end := func() {
-			if !over {
-				over = true
-				p.runningAgents--
-				ended(withReason(result))
-			}
-		}
-		kill = func() {
-			p.After(w.upTo(100*time.Millisecond), func() { result = executor.AgentEnded{Exit: 1}; end() })
-		}
-		if w.sim.Now() < max(h.shortageUntil[""], h.shortageUntil[r.key]) {
-			result.Unknown = true // The node lacks the means to run the agent (see shortage).
-			p.After(10*time.Millisecond, end)
-			return kill
-		}
-		if role := w.roleOn(h, r.db.clone); action == resource.ActionPromote && role != nil {
-			w.check.checkStart(p, role)
-			role.mayRunOn[h.id] = true
-		}
-		d, fails := r.troubles(a.Service, action)
-		flaw := h.beginAction(a)
-		attempted := !fails || w.chance(50) // Half of the failing agents have had their effect all the same.
-		acts := attempted && flaw.Manner.hasEffect()
-		p.After(w.upTo(d), func() {
-			if over {
-				return
-			}
-			flow()
-			if acts {
-				result = r.applyAction(p, action, &facts)
-				flow()
-				h.undoLater(flaw, w.service(a.Service), r.key, r.undo(action))
-			}
-			result.Exit = flaw.exit(result.Exit)
-			switch {
-			case fails:
-				result = executor.AgentEnded{Exit: 1}
-			case action == resource.ActionFollowers:
-				end() // This query has no second half.
-				return
-			case action == resource.ActionSync && result.Exit != 0:
-				d = syncLimit // The agent waits in vain for the standby.
-			}
-			p.After(w.upTo(d), end)
-		})
-		return kill
-	}
+	return run.start
 }
 
-// A followersQuery looks as often as rgmanager would ask, and ends well within the timeout of its action.
+// dataAgentRun is one run of the agent. It has two halves, each of a random length, and has its effect between them.
+// So an agent that fails or is killed may already have had its effect.
+type dataAgentRun struct {
+	p       *rgmanagerProcess
+	r       *replica
+	request executor.RunAgent
+	// facts is what rgmanager has told the agent about the clone.
+	facts *resource.Instance
+	// flow lets the clients commit and the data move. It is called just before and after the effect.
+	flow func()
+
+	// halfLimit is how long each half takes at most.
+	halfLimit time.Duration
+	// fails says that the agent reports a failure, and acts that it has its effect. Both may be true.
+	fails, acts bool
+	// flaw is the injected defect that strikes this action. It is empty if there is none.
+	flaw *defect
+
+	result executor.AgentEnded
+	ended  func(executor.AgentEnded)
+	// over is true once ended has been called.
+	over bool
+}
+
+// start is the rgmanager.Agent. It decides how the run goes, and begins its first half.
+func (run *dataAgentRun) start(ended func(executor.AgentEnded)) (kill func()) {
+	p, r, action := run.p, run.r, run.request.Call.Action
+	h, w := p.h, p.h.w
+	run.ended, run.result = ended, executor.AgentEnded{Exit: 1}
+	p.runningAgents++
+	if w.sim.Now() < max(h.shortageUntil[""], h.shortageUntil[r.key]) { // The key "" stands for all resources.
+		run.result.Unknown = true // The node lacks the means to run the agent.
+		p.After(10*time.Millisecond, run.end)
+		return run.kill
+	}
+	role := w.roleOn(h, r.db.clone)
+	if action == resource.ActionPromote && role != nil { // The checker treats a promotion as a start of the role.
+		w.check.checkStart(p, role)
+		role.mayRunOn[h.id] = true
+	}
+	run.halfLimit, run.fails = r.troubles(run.request.Service, action)
+	run.flaw = h.beginAction(run.request)
+	attempted := !run.fails || w.chance(50) // Half of the failing agents have had their effect all the same.
+	run.acts = attempted && run.flaw.Manner.hasEffect()
+	p.After(w.upTo(run.halfLimit), run.takeEffect)
+	return run.kill
+}
+
+// takeEffect ends the first half, and begins the second.
+func (run *dataAgentRun) takeEffect() {
+	if run.over {
+		return
+	}
+	p, r, action := run.p, run.r, run.request.Call.Action
+	h, w := p.h, p.h.w
+	run.flow()
+	if run.acts {
+		run.result = r.applyAction(p, action, run.facts)
+		run.flow()
+		h.undoLater(run.flaw, w.service(run.request.Service), r.key, r.undo(action)) // Some defects revert the effect.
+	}
+	run.result.Exit = run.flaw.exit(run.result.Exit)
+	switch {
+	case run.fails:
+		run.result = executor.AgentEnded{Exit: 1}
+	case action == resource.ActionFollowers:
+		run.end() // This query has no second half.
+		return
+	case action == resource.ActionSync && run.result.Exit != 0:
+		run.halfLimit = syncLimit // The agent waits in vain for the standby.
+	}
+	p.After(w.upTo(run.halfLimit), run.end)
+}
+
+func (run *dataAgentRun) kill() {
+	run.p.After(run.p.h.w.upTo(100*time.Millisecond), func() {
+		run.result = executor.AgentEnded{Exit: 1}
+		run.end()
+	})
+}
+
+// end reports the result, unless that has been done.
+func (run *dataAgentRun) end() {
+	if run.over {
+		return
+	}
+	run.over = true
+	run.p.runningAgents--
+	run.ended(withReason(run.result))
+}
+
+// A followersQuery looks for news as often as rgmanager would ask, and ends well within the timeout of its action.
 const queryEvery, queryLimit = 500 * time.Millisecond, 4 * time.Second
 
 // followersQuery is the action "followers" while clients are idle. It holds back an answer that has no news, until
@@ -124,7 +164,7 @@ func (q *followersQuery) poll(left time.Duration) {
 		q.answer()
 		return
 	}
-	q.p.query = q
+	q.p.query = q // rgmanager's next step calls hurry.
 	q.p.After(queryEvery, func() { q.poll(left - queryEvery) })
 }
 
@@ -280,7 +320,7 @@ func hasScore(c *executor.Core, r *replica) bool {
 	})
 }
 
-// changed records a new condition of the server. One that starts is never promoted.
+// changed records a new condition of the server. A server that has just started or stopped is not promoted.
 func (r *replica) changed(c condition) {
 	r.promoted, r.relapsed = false, false
 	r.showRole()
@@ -297,8 +337,8 @@ func (r *replica) changed(c condition) {
 }
 
 // saveSettings simulates rgmanager's write of its settings to the disk. The settings about replicated data (isOfData)
-// take time to write, and are lost if the process ends first. All others are saved at once, because the rule "decided"
-// assumes a disk that works.
+// take time to write, and are lost if the process ends first. All others are saved at once, because the simulation's
+// check that an administrator's decisions hold (the rule "decided") assumes a disk that works.
 func (p *rgmanagerProcess) saveSettings(all []state.Setting) {
 	h, w := p.h, p.h.w
 	if len(w.databases) == 0 {
@@ -306,12 +346,14 @@ func (p *rgmanagerProcess) saveSettings(all []state.Setting) {
 		p.Step(executor.SettingsSaved{Settings: all})
 		return
 	}
-	var now state.Settings
-	now.Merge(slices.DeleteFunc(slices.Clone(all), isOfData)...)
-	now.Merge(slices.DeleteFunc(slices.Clone(h.savedSettings), func(c state.Setting) bool { return !isOfData(c) })...)
-	h.savedSettings, p.unsaved = now, all
+	// Until the write ends, the disk has the old settings about data, and the new ones about all else.
+	isOther := func(c state.Setting) bool { return !isOfData(c) }
+	var onDisk state.Settings
+	onDisk.Merge(slices.DeleteFunc(slices.Clone(all), isOfData)...)
+	onDisk.Merge(slices.DeleteFunc(slices.Clone(h.savedSettings), isOther)...)
+	h.savedSettings, p.unsaved = onDisk, all
 	if p.saving {
-		return
+		return // The write that is under way takes p.unsaved.
 	}
 	p.saving = true
 	var write func()

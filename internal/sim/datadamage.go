@@ -14,10 +14,12 @@ import (
 // primary and standby.
 //
 // A run has at most one fault that falsifies a copy or a record (see mislead). With two, an old record could agree
-// with an old copy, and no cluster could notice that. Each fault gets any replica r, and the primary.
+// with an old copy, and no cluster could notice that. Each fault is called with some replica r and with the primary,
+// which may be the same. The percentages for w.chance only set the mix of cases.
 
-// mislead crashes the host of r and calls damage, unless the database has no data or was damaged before. Often the
-// primary dies shortly before, or all nodes lose their power, so that the damaged node may be the first one back.
+// mislead crashes the host of r and calls damage, unless the database was damaged before, or is not synchronous (only
+// such a database has simulated data). Often the primary dies shortly before, or all nodes lose their power, so that
+// the damaged node may be the first one back.
 func (r *replica) mislead(primary *replica, damage func()) {
 	d, w := r.db, r.h.w
 	if !d.synchronous() || d.misled {
@@ -61,7 +63,8 @@ func restoreRecord(r, primary *replica) {
 	})
 }
 
-// hideData shows an old copy in the place of the data, as a disk does that is not mounted.
+// hideData shows an old copy in the place of the data, as happens when a disk is not mounted. r.hidden keeps the real
+// data.
 func hideData(r, primary *replica) {
 	if r.h.w.chance(60) {
 		r = primary
@@ -69,7 +72,7 @@ func hideData(r, primary *replica) {
 	r.mislead(primary, func() {
 		known := state.Settings(r.h.savedSettings).LastKnown(r.db.clone)
 		if known.End == 0 {
-			return
+			return // rgmanager knows no position, so it could not notice an old copy.
 		}
 		r.hidden = new(r.log)
 		// The old copy ends at a random commit before the last position that rgmanager knows, so that rgmanager can
@@ -82,14 +85,16 @@ func hideData(r, primary *replica) {
 	})
 }
 
-// showForeignData puts another database in the place of the data.
+// showForeignData puts another database in the place of the data, if rgmanager knows a position to compare it with.
 func showForeignData(r, primary *replica) {
 	if r.h.w.chance(60) {
 		r = primary
 	}
 	r.mislead(primary, func() {
 		if !state.Settings(r.h.savedSettings).LastKnown(r.db.clone).Empty() {
-			r.hidden, r.foreign, r.log, r.source = new(r.log), true, position{commits: r.log.commits + 1000}, nil
+			r.hidden, r.foreign = new(r.log), true
+			// The foreign log is far ahead, so that it looks like the best copy.
+			r.log, r.source = position{commits: r.log.commits + 1000}, nil
 		}
 	})
 }
@@ -97,8 +102,13 @@ func showForeignData(r, primary *replica) {
 // fillDisk lets the promotions of a copy fail before they change anything, and moves the role there.
 func fillDisk(r, primary *replica) {
 	w := r.h.w
-	r.fullUntil, r.fullSeen = w.sim.Now()+w.noteFaultDuration(w.upTo(time.Minute)), w.chance(30)
-	[]func(){primary.h.dies, func() { switchOver(r, primary) }}[w.rng.IntN(2)]()
+	r.fullUntil = w.sim.Now() + w.noteFaultDuration(w.upTo(time.Minute))
+	r.fullSeen = w.chance(30) // Otherwise the status checks do not notice that the disk is full.
+	if w.rng.IntN(2) == 0 {
+		primary.h.dies()
+	} else {
+		switchOver(r, primary)
+	}
 }
 
 // freezeDisk stops the writes of one copy for a while. Its server still answers.
@@ -128,7 +138,7 @@ func hangServer(_, primary *replica) {
 	}
 }
 
-// health returns Report.Health.
+// health returns what the agent's status check reports about the disk of this copy.
 func (r *replica) health() *resource.Health {
 	var h resource.Health
 	if r.frozen() {
@@ -156,6 +166,7 @@ func (r *replica) stranded() bool {
 func (d *database) attend() {
 	w := d.w
 	h := w.hosts[w.rng.IntN(len(w.hosts))]
+	// The role is the service that stands for the primary of the database.
 	role := w.roleOn(h, d.clone)
 	needed := d.misled || slices.ContainsFunc(d.replicas, func(r *replica) bool { return r.refused && r.stranded() })
 	if !needed {
@@ -165,17 +176,18 @@ func (d *database) attend() {
 		return
 	}
 	all := h.rgmanager.Core().Report().Services
-	i := slices.IndexFunc(all, func(g api.Service) bool { return g.Name == role.name })
+	i := slices.IndexFunc(all, func(s api.Service) bool { return s.Name == role.name })
 	if i < 0 || all[i].Replication == nil {
 		return
 	}
-	g := all[i]
-	waits := g.Wait.For == api.WaitForDecision || g.Wait.For == api.WaitForPromotable
+	status := all[i]
+	waits := status.Wait.For == api.WaitForDecision || status.Wait.For == api.WaitForPromotable
 	for _, r := range d.replicas {
-		safe := waits && d.everPromoted && g.Replication.Primary != "" && g.Replication.On(r.h.name).Complete
+		calledComplete := waits && d.everPromoted && status.Replication.Primary != "" &&
+			status.Replication.On(r.h.name).Complete
 		lostNothing := !r.foreign && r.log.has(d.acked)
 		switch {
-		case safe:
+		case calledComplete:
 			w.count("promotions by an administrator")
 			w.sendRequest(h, state.Promote{Service: role.name, Node: r.h.id})
 		case !w.faultsOver:
@@ -186,7 +198,7 @@ func (d *database) attend() {
 			w.soon(5*time.Second, r.h.boot)
 		case waits && lostNothing:
 			w.sendRequest(h, state.Promote{Service: role.name, Node: r.h.id, AcceptLoss: true})
-		case r.refused && g.State == api.ServiceStarted:
+		case r.refused && status.State == api.ServiceStarted:
 			w.sendRequest(h, state.SetAttribute{Attribute: api.Attribute{
 				Node: r.h.name, Name: resource.RebuildAttribute(d.clone), Value: "1", Lifetime: api.UntilReboot,
 			}})

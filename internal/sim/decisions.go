@@ -18,8 +18,8 @@ const (
 	// decisionGap is how long after a contrary request a decision is not relied on. Their
 	// order is open if the two were made in different parts of the cluster.
 	decisionGap = 10 * time.Second
-	// checkDecisionsAfter is how long after the faults the decisions are examined: just before
-	// people undo them (repair).
+	// checkDecisionsAfter is how long after the last fault the decisions are checked. One second later, the simulated
+	// administrator begins to undo them (world.administer).
 	checkDecisionsAfter = 89 * time.Second
 )
 
@@ -39,61 +39,62 @@ type decision struct {
 	opposedAt time.Duration
 }
 
-// decisionFor returns the decision that a request concerns, or nil. pro reports whether the request makes that
+// decisionFor returns the decision that a request concerns, or nil. affirms reports whether the request makes that
 // decision rather than undoes it.
-func (w *world) decisionFor(r state.Request) (c *decision, pro bool) {
+func (w *world) decisionFor(r state.Request) (d *decision, affirms bool) {
 	var s decisionSubject
 	switch r := r.(type) {
 	case state.Disable:
-		s, pro = decisionSubject{kind: state.SettingDisabled, service: r.Service}, true
+		s, affirms = decisionSubject{kind: state.SettingDisabled, service: r.Service}, true
 	case state.Enable, state.Relocate, state.Restart, state.Promote: // the last three enable a stopped service
 		name, _ := r.(state.ServiceRequest).Subject()
 		s = decisionSubject{kind: state.SettingDisabled, service: name}
 	case state.Freeze:
-		s, pro = decisionSubject{kind: state.SettingFrozen, service: r.Service}, true
+		s, affirms = decisionSubject{kind: state.SettingFrozen, service: r.Service}, true
 	case state.Unfreeze:
 		s = decisionSubject{kind: state.SettingFrozen, service: r.Service}
 	case state.Standby:
-		s, pro = decisionSubject{kind: state.SettingStandby, node: w.host(r.Node)}, true
+		s, affirms = decisionSubject{kind: state.SettingStandby, node: w.host(r.Node)}, true
 	case state.EndStandby:
 		s = decisionSubject{kind: state.SettingStandby, node: w.host(r.Node)}
 	default:
 		return nil, false
 	}
-	i := slices.IndexFunc(w.decisions, func(c *decision) bool { return c.decisionSubject == s })
+	i := slices.IndexFunc(w.decisions, func(d *decision) bool { return d.decisionSubject == s })
 	if i < 0 {
 		i, w.decisions = len(w.decisions), append(w.decisions, &decision{decisionSubject: s})
 	}
-	return w.decisions[i], pro
+	return w.decisions[i], affirms
 }
 
 // recordRequest records a request, and returns the function that takes its reply.
 func (w *world) recordRequest(p *rgmanagerProcess, r state.Request) func(executor.Reply) {
-	c, pro := w.decisionFor(r)
-	if c == nil || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
-		return func(executor.Reply) {} // events decide, too
+	d, affirms := w.decisionFor(r)
+	// Event scripts (<events>) make decisions of their own, so the rule is not checked where there are any.
+	if d == nil || w.cfg.Conf.Doc.Root.Child("rm").Child("events") != nil {
+		return func(executor.Reply) {}
 	}
-	if !pro {
-		c.confirmedBy, c.opposing, c.opposedAt = nil, append(c.opposing, p), w.sim.Now()
+	if !affirms {
+		d.confirmedBy, d.opposing, d.opposedAt = nil, append(d.opposing, p), w.sim.Now()
 		return func(executor.Reply) {
-			i := slices.Index(c.opposing, p)
-			c.opposing, c.opposedAt = slices.Delete(c.opposing, i, i+1), w.sim.Now()
+			i := slices.Index(d.opposing, p)
+			d.opposing, d.opposedAt = slices.Delete(d.opposing, i, i+1), w.sim.Now()
 		}
 	}
 	asked := w.sim.Now()
 	return func(a executor.Reply) {
-		open := slices.ContainsFunc(c.opposing, func(p *rgmanagerProcess) bool { return !p.dead })
-		undisputed := !open && asked > c.opposedAt+decisionGap
+		contested := slices.ContainsFunc(d.opposing, func(p *rgmanagerProcess) bool { return !p.dead })
+		undisputed := !contested && asked > d.opposedAt+decisionGap
 		if a.Result == api.ResultOK && undisputed {
-			c.confirmedBy = p.h
+			d.confirmedBy = p.h
 		}
 	}
 }
 
 // checkDisabled checks that a start contradicts no confirmed decision.
 func (ck *checker) checkDisabled(h *host, s *service) {
-	for _, c := range ck.w.decisions {
-		if c.confirmedBy == h && c.decisionSubject == (decisionSubject{kind: state.SettingDisabled, service: s.name}) {
+	for _, d := range ck.w.decisions {
+		if d.confirmedBy == h && d.decisionSubject == (decisionSubject{kind: state.SettingDisabled, service: s.name}) {
 			ck.w.violation("decided", "%s starts %s, which an administrator has disabled there", h.name, s.name)
 		}
 	}
@@ -106,32 +107,33 @@ func (ck *checker) checkDecisions() {
 	}) {
 		return
 	}
-	for _, c := range ck.w.decisions {
-		if c.confirmedBy == nil {
+	for _, d := range ck.w.decisions {
+		if d.confirmedBy == nil {
 			continue
 		}
 		ck.w.count("decisions")
-		if what := c.missingFrom(c.confirmedBy.rgmanager.Core().Status()); what != "" {
-			ck.w.violation("decided", "%s has forgotten that %s", c.confirmedBy.name, what)
+		if what := d.missingFrom(d.confirmedBy.rgmanager.Core().Status()); what != "" {
+			ck.w.violation("decided", "%s has forgotten that %s", d.confirmedBy.name, what)
 		}
 	}
 }
 
-// missingFrom describes the decision if a status does not show it.
-func (c *decision) missingFrom(st executor.Status) string {
+// missingFrom describes the decision if a status does not show it, and otherwise returns "". A service that is frozen
+// passes for either kind of decision. One that was disabled is not checked in maintenance mode.
+func (d *decision) missingFrom(st executor.Status) string {
 	for _, n := range st.Nodes {
-		isSubject := c.node != nil && n.ID == c.node.id
+		isSubject := d.node != nil && n.ID == d.node.id
 		if isSubject && !n.Standby {
 			return n.Name + " is on standby"
 		}
 	}
 	for _, x := range st.Services {
-		if x.Name != c.service || x.Flags&api.FlagFrozen != 0 {
+		if x.Name != d.service || x.Flags&api.FlagFrozen != 0 {
 			continue
 		}
 		enabled := x.State == api.ServiceStarted || x.State == api.ServiceStopped
 		switch {
-		case c.kind == state.SettingFrozen:
+		case d.kind == state.SettingFrozen:
 			return x.Name + " is frozen"
 		case enabled && st.MaintenanceUntil == 0:
 			return x.Name + " is disabled"
@@ -140,11 +142,12 @@ func (c *decision) missingFrom(st executor.Status) string {
 	return ""
 }
 
-// blackout lets a person decide something, and then takes the power from all nodes.
-// They come back in any order, and some have missed the decision.
+// blackout sends a random request of an administrator to h, unless the service is failing. In 30% of the cases, all
+// nodes lose power soon afterwards. They come back in any order, and some have missed the decision.
 func (w *world) blackout(h *host, s *service) {
 	pick := w.rng.IntN(7)
 	node := w.anyHost().id
+	// Disable is listed twice to make it more likely.
 	requests := [7]state.Request{
 		state.Disable{Service: s.name}, state.Disable{Service: s.name}, state.Enable{Service: s.name, Node: node},
 		state.Freeze{Service: s.name}, state.Unfreeze{Service: s.name},

@@ -26,13 +26,13 @@ type Defect struct {
 // Manner is how an action goes wrong. The zero value is an action that works.
 type Manner string
 
-// The manners. Only the first is honest.
+// These are the manners. Only with Fails does the exit status match what the action has done.
 const (
 	// Fails has no effect, and says so. A check calls a healthy resource failed.
 	Fails Manner = "fails"
 	// DoesNothing has no effect, and returns 0. A check calls a broken resource healthy.
 	DoesNothing Manner = "does nothing"
-	// DoesNotHold returns 0, and its effect ends within holdLimit.
+	// DoesNotHold returns 0 and has its effect, but that is undone soon afterwards (within holdLimit).
 	DoesNotHold Manner = "does not hold"
 	// WorksButFails has its effect, and reports a failure.
 	WorksButFails Manner = "works but fails"
@@ -95,18 +95,18 @@ func (d Defect) appliesTo(h *host) bool { return d.Node == "" || d.Node == h.nam
 // blinds reports whether the defect hides failures from the cluster.
 func (d Defect) blinds() bool { return d.Action == actionCheck && d.Manner == DoesNothing }
 
-// check reports whether the defect can happen in a configuration.
+// check returns an error if the defect cannot happen in a configuration.
 func (d Defect) check(c Config) error {
 	if d.Node != "" && c.Conf.Node(d.Node) == nil {
 		return fmt.Errorf("%q: there is no node %s", d, d.Node)
 	}
-	w := newWorld(c, 0)
+	w := newWorld(c, 0) // This world is only built and never run, so any stream of random numbers will do.
 	w.build()
 	actions := w.actionsOf(d.Resource)
 	switch {
 	case len(actions) == 0:
 		return fmt.Errorf("%q: no service starts and checks a resource %s", d, d.Resource)
-	case !slices.Contains(actions, d.Action):
+	case !slices.Contains(actions, d.Action): // Only promote and demote can be missing.
 		return fmt.Errorf("%q: no service promotes %s", d, d.Resource)
 	}
 	return nil

@@ -14,9 +14,15 @@ import (
 // This file injects defects: lasting faults of one action of one resource agent, such as "the start of script:web
 // fails on n1". A defect "strikes" each time rgmanager runs that action. A part is a resource ("type:name"), and a key
 // is "service/part". clients.go and endure.go have the rules that hold while defects last.
+//
+// A defect's Manner says how the action goes wrong: it Fails, it DoesNothing but reports success, or its effect
+// DoesNotHold and is soon undone. A check that does nothing calls a broken resource healthy, and so "blinds" the
+// cluster. w.defects begins with the defects that Config.Defects gives, and the random ones follow. w.chance(n) is
+// true in n percent of its calls.
 
 const (
-	// holdLimit is how long an effect lasts that does not hold. Ours: less than the usual interval of a check.
+	// holdLimit is the longest time after which DoesNotHold undoes an effect. Our choice: less than the usual interval
+	// of a check.
 	holdLimit = 15 * time.Second
 	// maxDefects is how many random defects there are at a time. With more, little could run anywhere.
 	maxDefects = 3
@@ -25,8 +31,10 @@ const (
 // defect is a Defect in a run.
 type defect struct {
 	Defect
-	since time.Duration // of the story
-	spent bool          // it was to strike once, and has
+	// since is when the defect began, as a reading of world.elapsed.
+	since time.Duration
+	// spent says that the defect was to strike only once, and has done so.
+	spent bool
 	// watched says that rgmanager hears at once when the effect ends, as it does of a process.
 	watched bool
 }
@@ -70,10 +78,11 @@ func (w *world) randomDefect(h *host, s *service) {
 		d.Node = h.name
 	}
 	// A resource whose check hides failures gets no second defect, because rgmanager could not find that one.
-	if !slices.ContainsFunc(w.defects, func(o *defect) bool {
+	conflicts := func(o *defect) bool {
 		eitherBlinds := o.blinds() || d.blinds()
 		return o.Resource == d.Resource && eitherBlinds
-	}) {
+	}
+	if !slices.ContainsFunc(w.defects, conflicts) {
 		w.addDefect(d)
 	}
 }
@@ -100,11 +109,11 @@ func (w *world) placeOf(d Defect) (*service, *host) {
 	return nil, nil
 }
 
-// addDefect lets a defect begin, and something happen that needs its action.
+// addDefect lets a defect begin. It then provokes the defective action, by breaking or moving the service.
 func (w *world) addDefect(d Defect) {
 	w.line(0, platform.LevelInfo, "from now on: %s", d)
 	w.defects = append(w.defects, &defect{Defect: d, since: w.elapsed(), watched: w.chance(50)})
-	w.noteFaultDuration(peopleLimit)
+	w.noteFaultDuration(peopleLimit) // The fault counts as lasting, even while the cluster looks well.
 	for _, data := range w.databases {
 		// Two such promotions in a row may leave timelines between which a person must choose.
 		undoesPromotion := d.Action == actionPromote && d.Manner == DoesNotHold
@@ -119,7 +128,7 @@ func (w *world) addDefect(d Defect) {
 	key := s.name + "/" + d.Resource
 	switch {
 	case d.Action == actionCheck && d.Manner == Fails:
-		return // the next check is enough
+		return // The next regular check meets the defect.
 	case d.Action == actionPromote:
 		h.note("%s on %s is no longer promoted", d.Resource, h.name)
 		h.replica(key).demote()
@@ -190,13 +199,15 @@ func (d *defect) exit(sound int) int {
 	return sound
 }
 
-// undoLater calls undo soon if the effect of an action does not hold, unless the resource gets another action first.
+// undoLater calls undo soon if the effect of an action does not hold, unless the resource gets another action first or
+// the defect is repaired.
 func (h *host) undoLater(d *defect, s *service, key string, undo func()) {
 	if d.Manner != DoesNotHold {
 		return
 	}
 	began := h.changedAt[key]
-	h.After(h.w.upTo(pick(h.w, []time.Duration{time.Second, holdLimit})), func() {
+	limit := pick(h.w, []time.Duration{time.Second, holdLimit})
+	h.After(h.w.upTo(limit), func() {
 		if h.changedAt[key] != began || !slices.Contains(h.w.defects, d) {
 			return
 		}
@@ -219,8 +230,9 @@ func (h *host) started(d *defect, s *service, key string) {
 	h.undoLater(d, s, key, func() { h.set(key, broken) })
 }
 
-// stopped ends the stop of a resource. What runs on after a stop that has returned 0 is a leftover: rgmanager must
-// trust its agents in that (safety rule 10), so the rules know nothing of it. Only a check finds it.
+// stopped ends the stop of a resource. A resource that runs on after its stop has reported success is a leftover.
+// rgmanager has to trust its agents in that, so the simulator's safety rules count the resource as down. Only a check
+// can find it.
 func (h *host) stopped(d *defect, s *service, key string) {
 	if d.Manner.reportsFailure() {
 		s.leftToPeople = true
@@ -241,7 +253,8 @@ func (h *host) stopped(d *defect, s *service, key string) {
 	s.forgetIfStopped(h)
 }
 
-// undo returns the function that ends the effect of a promotion or demotion.
+// undo returns the function that ends the effect of a promotion or demotion. A demoted replica "relapses": it promotes
+// itself again, if it is still running.
 func (r *replica) undo(action string) func() {
 	if action == actionPromote {
 		return r.demote
@@ -257,7 +270,7 @@ func (w *world) mendOldDefects() {
 	}
 }
 
-// mendDefects ends all defects but the first few, and has the services started that wait for a person.
+// mendDefects ends all defects but the first keep, and has the services started that wait for a person.
 func (w *world) mendDefects(keep int) {
 	w.line(0, platform.LevelInfo, "somebody repairs the defects")
 	w.defects, w.disturbedAt = w.defects[:keep], w.sim.Now()
@@ -265,8 +278,9 @@ func (w *world) mendDefects(keep int) {
 		clear(h.leftovers)
 	}
 	// A disable repeats a failed stop. Services that stop in order need a round each.
-	for i := range 6 {
-		w.sim.After(w.noteFaultDuration(time.Duration(i)*20*time.Second), w.reviveServices)
+	const rounds, pause = 6, 20 * time.Second
+	for i := range rounds {
+		w.sim.After(w.noteFaultDuration(time.Duration(i)*pause), w.reviveServices)
 	}
 }
 

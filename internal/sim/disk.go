@@ -20,8 +20,7 @@ import (
 // from this one.
 
 const (
-	// diskFaults of a hundred faults are those of the quorum disk, if there is
-	// one.
+	// diskFaults is the percentage of all faults that hit the quorum disk, if there is one.
 	diskFaults = 35
 	// diskSpan is the longest fault, in units of the time for which a node may be silent on the disk (interval x tko).
 	diskSpan = 4
@@ -38,12 +37,12 @@ type qdiskdProcess struct {
 	core   *disksim.Daemon
 	engine cluster.Engine
 	dead   bool
-	// agents wait for the end of a fencing.
+	// agents are the processes of fence_qdisk that wait for this qdiskd to finish a fencing.
 	agents []*qdiskAgent
 }
 
-// diskSetups is what qdiskd of each node would run with, or why the quorum disk
-// of a configuration is left out. Both are empty if there is none.
+// diskSetups returns what the qdiskd of each node would run with, in the order of c.Nodes. If the quorum disk cannot
+// be simulated, it returns the reason instead. Both results are empty if c has no quorum disk.
 func diskSetups(c *config.Config) (all []quorumdisk.Setup, why string) {
 	switch {
 	case c.Quorumd == nil:
@@ -90,7 +89,8 @@ func diskAssumptions(c *config.Config) []string {
 func (w *world) addDisk(setups []quorumdisk.Setup) {
 	q := w.cfg.Conf.Quorumd
 	silent := q.Interval * time.Duration(q.TKO)
-	w.newDisk(rand.New(rand.NewPCG(w.cfg.Seed, 0x6469736b)), diskSpan*silent, silent*diskSlowHalves/2)
+	const stream = 0x6469736b // "disk" in ASCII. The disk draws its own random numbers from the world's seed.
+	w.newDisk(rand.New(rand.NewPCG(w.cfg.Seed, stream)), diskSpan*silent, silent*diskSlowHalves/2)
 	for i, n := range w.cfg.Conf.Nodes {
 		s := setups[i]
 		w.disk.Add(cluster.NodeID(n.ID), n.Name, cmp.Or(s.Name, s.Device, s.Label), s,
@@ -98,7 +98,7 @@ func (w *world) addDisk(setups []quorumdisk.Setup) {
 	}
 }
 
-// newDisk makes a quorum disk without members. span and slowest are those of disksim.Cluster.
+// newDisk makes a quorum disk without members. span is the longest fault, and slowest the longest call to a slow disk.
 func (w *world) newDisk(rng *rand.Rand, span, slowest time.Duration) {
 	w.disk = &disksim.Cluster{
 		Sim: w.sim, Disk: disksim.NewDisk(w.sim, rng), Rand: rng, Span: span, Slowest: slowest, Trace: w.note,
@@ -186,17 +186,23 @@ func (h diskHost) Publish(r quorumdisk.Report) {
 			d.Step(fencing.QuorumDisk{Master: cluster.NodeID(r.Master)})
 		}
 		if d := h.Daemon(); d != nil {
-			var ev quorumdisk.Weight
-			if p := h.rgmanager; p != nil && !p.dead {
-				// AwaitWeight answers as soon as the weight differs from the given one. So a working rgmanager answers
-				// before the cancel. Without an answer, the weight is 0.
-				const impossibleWeight = -1
-				cancel := p.AwaitWeight(impossibleWeight, func(n int, _ error) { ev.Weight = n })
-				cancel()
-			}
-			d.Deliver(ev)
+			d.Deliver(quorumdisk.Weight{Weight: h.servicesWeight()})
 		}
 	})
+}
+
+// servicesWeight asks rgmanager how much the services on this host count in an election. It is 0 without an answer.
+func (h diskHost) servicesWeight() (weight int) {
+	p := h.rgmanager
+	if p == nil || p.dead {
+		return 0
+	}
+	// AwaitWeight answers as soon as the weight differs from the given one. So a working rgmanager answers before the
+	// cancel.
+	const impossibleWeight = -1
+	cancel := p.AwaitWeight(impossibleWeight, func(n int, _ error) { weight = n })
+	cancel()
+	return weight
 }
 
 // startDisk starts qdiskd on a host.
@@ -213,7 +219,7 @@ func (h *host) startDisk() {
 	}
 	h.qdiskd = &qdiskdProcess{h: h, engine: e}
 	if h.qdiskd.core, err = h.w.disk.Member(h.id).Start(h.qdiskd, e); err != nil {
-		h.qdiskd.end() // the engine is ending; it comes with the next one
+		h.qdiskd.end() // The engine is just ending, so the same applies.
 	}
 }
 

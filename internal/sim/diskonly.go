@@ -26,7 +26,7 @@ type DiskOnly struct {
 	Votes int
 	// Consensus is how long the engines need for a new ring after the token timeout. 0 means the engine's default.
 	Consensus time.Duration
-	// Cables says that in a random story the daemons watch their networks, and most faults are pulled cables.
+	// Cables says that in Run the daemons watch the network to their clients, and most faults are pulled cables.
 	Cables bool
 	// FullTimeout says that the engines never drop a silent node before the token and consensus timeouts are over.
 	FullTimeout bool
@@ -66,7 +66,7 @@ func (x DiskOnly) build(trace bool) *DiskCluster {
 		FullTimeout: x.FullTimeout,
 	}
 	setup := quorumdisk.Setup{Config: x.Quorumdisk}
-	setup.Quorum, setup.Votes = (x.Nodes+votes)/2+1, votes
+	setup.Quorum, setup.Votes = (x.Nodes+votes)/2+1, votes // Quorum is a majority of the nodes' and the disk's votes.
 	for id := 1; id <= x.Nodes; id++ {
 		h := &host{w: w, id: cluster.NodeID(id), name: fmt.Sprint("n", id)}
 		w.hosts = append(w.hosts, h)
@@ -75,7 +75,9 @@ func (x DiskOnly) build(trace bool) *DiskCluster {
 	}
 	w.sim, w.diskOnly = clustersim.New(engine), true
 	// Faults last about as long as the limits of the daemons.
-	w.newDisk(rand.New(rand.NewPCG(x.Seed, 0x7164697364)), 25*time.Second, 8*time.Second)
+	const longestFault, slowestDiskCall = 25 * time.Second, 8 * time.Second
+	const diskStream = 0x7164697364 // The disk has random numbers of its own.
+	w.newDisk(rand.New(rand.NewPCG(x.Seed, diskStream)), longestFault, slowestDiskCall)
 	c := &DiskCluster{Cluster: w.disk, Result: w.res, w: w}
 	for _, h := range w.hosts {
 		setup.Node = int(h.id)
@@ -110,8 +112,8 @@ func (n DiskNode) Launch(d time.Duration) { n.h.After(d, n.h.startDisk) }
 // Daemon returns the qdiskd that is running, or nil.
 func (n DiskNode) Daemon() *disksim.Daemon { return n.Host.Daemon() }
 
-// Run plays a random story of the cluster: faults for a while, and then repairs until all nodes know one master.
-// If fence_qdisk is configured, the nodes also fence each other. It does not panic: see Result.Failure.
+// Run plays a random scenario: faults for a while, and then repairs until all nodes agree on one qdiskd as master.
+// If fence_qdisk is configured, the nodes also fence each other. A panic is caught, and ends up in the result.
 func (x DiskOnly) Run(trace bool) *Result {
 	c := x.build(trace)
 	return c.w.runProtected(func(w *world) {
@@ -126,10 +128,10 @@ func (x DiskOnly) Run(trace bool) *Result {
 		}
 		if x.Quorumdisk.Fencing {
 			length = 4 * time.Minute
-			c.Run(25 * time.Second)
+			c.Run(25 * time.Second) // Let the nodes boot first.
 			c.atRandom(length, c.fence)
 		}
-		if x.Quorumdisk.Remote {
+		if x.Quorumdisk.Remote { // The nodes are in several sites.
 			c.atRandom(length, c.disturbRanks)
 		}
 		fault := c.fault
@@ -148,7 +150,7 @@ func (x DiskOnly) Run(trace bool) *Result {
 	})
 }
 
-// atRandom calls do about every 10 s for a time.
+// atRandom schedules calls of do from now until length has passed, at random intervals of 10 s on average.
 func (c *DiskCluster) atRandom(length time.Duration, do func()) {
 	for at := time.Duration(0); at < length; at += c.w.upTo(20 * time.Second) {
 		c.Sim.After(at, do)
@@ -157,7 +159,8 @@ func (c *DiskCluster) atRandom(length time.Duration, do func()) {
 
 func (c *DiskCluster) anyNode() DiskNode { return c.Nodes[c.w.rng.IntN(len(c.Nodes))] }
 
-// fault disturbs a machine, the network or the disk.
+// fault causes one random fault. Of twelve, one is a crash, one a freeze and two are partitions. The rest are the
+// faults of disksim, which hit the disk, the clocks or a node's daemon.
 func (c *DiskCluster) fault() {
 	w, n, span := c.w, c.anyNode(), c.w.upTo(c.Span)
 	w.faults++
@@ -188,10 +191,11 @@ func (c *DiskCluster) fault() {
 // reach. Of ten calls, two cause an ordinary fault, three pull cables, and five do nothing.
 func (c *DiskCluster) cableOrFault() {
 	w := c.w
-	switch k := w.rng.IntN(10); {
-	case k < 2:
+	draw := w.rng.IntN(10)
+	switch {
+	case draw < 2:
 		c.fault()
-	case k < 5:
+	case draw < 5:
 		w.faults++
 		var parts [][]cluster.NodeID
 		span, keepsLink := w.upTo(3*c.Span), w.chance(30)
@@ -202,7 +206,8 @@ func (c *DiskCluster) cableOrFault() {
 				parts = append(parts, []cluster.NodeID{n.ID})
 			}
 		}
-		if ringToo := k < 4; ringToo {
+		ringToo := draw < 4
+		if ringToo {
 			w.note("%v lose the others", parts)
 			w.sim.Partition(parts...)
 			w.sim.After(span, w.sim.Heal)
@@ -210,27 +215,30 @@ func (c *DiskCluster) cableOrFault() {
 	}
 }
 
-// disturbRanks moves services, or gives the disk another content.
+// disturbRanks changes what decides which partition gets the disk. Mostly it gives a node another weight, as if
+// services had moved. Otherwise it erases the disk, or later resets it to a snapshot.
 func (c *DiskCluster) disturbRanks() {
-	switch n, k := c.anyNode(), c.w.rng.IntN(10); {
-	case k == 0:
+	n, draw := c.anyNode(), c.w.rng.IntN(10)
+	switch {
+	case draw == 0:
 		c.w.note("the disk is erased")
 		c.Disk.Erase()
-	case k == 1:
+	case draw == 1:
 		restore := c.Disk.Snapshot()
 		c.Sim.After(c.w.upTo(time.Minute), func() {
 			c.w.note("the disk returns to a snapshot")
 			restore()
 		})
 	case n.Daemon() != nil && n.Host.Executes():
-		n.Daemon().Deliver(quorumdisk.Weight{Weight: k})
+		n.Daemon().Deliver(quorumdisk.Weight{Weight: draw})
 	}
 }
 
 // fence lets a node fence one that has left its ring, as fenced does, or sometimes any node, as a person does.
 func (c *DiskCluster) fence() {
 	by, victim := c.anyNode(), c.anyNode()
-	if _, ring := c.Sim.Ring(by.ID); !slices.Contains(ring, victim.ID) || c.w.chance(25) {
+	_, ring := c.Sim.Ring(by.ID)
+	if !slices.Contains(ring, victim.ID) || c.w.chance(25) {
 		by.Fence(victim.Member)
 	}
 	if c.w.chance(8) {
@@ -263,7 +271,8 @@ func (c *DiskCluster) recover() {
 // problem says why the nodes are not in one ring with one master, or returns "".
 func (c *DiskCluster) problem() string {
 	for _, n := range c.Nodes {
-		if _, ring := c.Sim.Ring(n.ID); len(ring) != len(c.Nodes) {
+		_, ring := c.Sim.Ring(n.ID)
+		if len(ring) != len(c.Nodes) {
 			return fmt.Sprintf("%s is in the ring %v", n.Name, ring)
 		}
 	}

@@ -14,26 +14,33 @@ import (
 // faults have ended. The main rule: if some node could run a service despite the defects, the service must end up
 // serving steadily. The members of a service are its resources that can have a defect. A service is "blind" if a
 // defective check hides its failure; nothing is expected of it then.
+//
+// A "part" is one resource of a service. A "server" is a resource of the type script or systemd, and the "extras" are
+// the servers that a service can run without. A service is "steady" when it has run for so long (steadyAfter) that a
+// defect would have ended it. The first argument of violation names the rule that is broken.
 
 // endure lets the cluster live with its defects after all other faults have ended, and then mends them.
 func (w *world) endure() {
 	if len(w.defects) == 0 {
 		return
 	}
+	// Give the simulated administrator time to undo earlier requests, and a loop of restarts time to show.
 	w.run(w.elapsed() + peopleLimit + loopWindow)
 	var slowest time.Duration
 	for _, s := range w.services {
 		slowest = max(slowest, s.steadyAfter())
 	}
+	// Allow for a service that is tried a few times on every host before it finds one where it works.
 	limit := w.cfg.Settle + time.Duration(shownRepeats*len(w.hosts))*slowest
 	for end := w.elapsed() + limit; w.elapsed() < end; {
-		if w.res.Stopped || w.passes(w.check.checkEndured) {
+		if w.res.Stopped || w.passes(w.check.checkEndured) { // passes is a trial, which records no violation.
 			break
 		}
 		w.run(w.elapsed() + healthCheckInterval)
 	}
 	w.check.checkEndured()
-	w.mendDefects(0)
+	const keepNone = 0
+	w.mendDefects(keepNone)
 }
 
 // checkEndured checks that every service runs, as far as the defects allow.
@@ -42,20 +49,20 @@ func (ck *checker) checkEndured() {
 		ck.w.violation("back again", "%s is not a working member while defects last", ck.w.hosts[i].name)
 		return
 	}
-	st := ck.w.hosts[0].rgmanager.Core().Status()
+	st := ck.w.hosts[0].rgmanager.Core().Status() // All hosts are working members, so any of them can tell.
 	for _, x := range st.Services {
 		s := ck.w.service(x.Name)
 		if s == nil || !s.autostart {
 			continue
 		}
-		mayBeDisabled := s.disables || s.userDisable
+		mayBeDisabled := s.disables || s.userDisable // Its recovery policy or a person may have disabled it.
 		switch {
 		case ck.blind(s):
 			continue
 		case x.State == api.ServiceFailed:
 			ck.checkUnfenced(&st, s, ck.w.host(x.LastOwner))
 		case s.disables && x.Flags&api.FlagPartial != 0:
-			continue // such a policy moves nothing
+			continue // It runs without a failed subtree, and a policy that disables does not move it for that.
 		case x.State != api.ServiceDisabled || !mayBeDisabled:
 			ck.checkElsewhere(&st, s, x)
 			ck.checkWithoutExtras(&st, s)
@@ -74,10 +81,11 @@ func (ck *checker) checkElsewhere(st *executor.Status, s *service, x api.Service
 
 // checkWithoutExtras checks that the first server of a service runs undisturbed if only its extras have defects.
 func (ck *checker) checkWithoutExtras(st *executor.Status, s *service) {
-	if len(s.extras) == 0 || slices.ContainsFunc(ck.w.hosts, func(h *host) bool {
-		key := s.name + "/" + s.server
+	key := s.name + "/" + s.server
+	serverIsSteadyOn := func(h *host) bool {
 		return h.parts[key] == up && ck.w.sim.Now()-h.changedAt[key] > s.steadyAfter()
-	}) {
+	}
+	if len(s.extras) == 0 || slices.ContainsFunc(ck.w.hosts, serverIsSteadyOn) {
 		return
 	}
 	rest := slices.DeleteFunc(slices.Clone(s.members), func(id string) bool { return slices.Contains(s.extras, id) })
@@ -99,6 +107,7 @@ func (s *service) loadExtras(top *resource.Node) {
 		}
 		return n.MaxRestarts > 0 && !n.NonCritical
 	}
+	// below applies its test to the resource itself and to each of its ancestors.
 	isExtra := func(n *resource.Node) bool { return n.Independent && !below(n, passesOn) && !n.HasChildren() }
 	var server *resource.Node
 	s.server, s.extras = "", nil
@@ -153,7 +162,7 @@ func (ck *checker) checkUnfenced(st *executor.Status, s *service, h *host) {
 	}
 }
 
-// onlyDefects reports whether the run has no other faults.
+// onlyDefects reports whether the run has no other faults. RandomDefects is the percentage of faults that are defects.
 func (ck *checker) onlyDefects() bool { return ck.w.cfg.RandomDefects == 100 }
 
 // checkRelapses checks that no instance stays promoted that has promoted itself. One whose role has failed to stop is
@@ -162,9 +171,10 @@ func (ck *checker) checkRelapses(st *executor.Status) {
 	for _, d := range ck.w.databases {
 		for _, r := range d.replicas {
 			s, role := ck.w.service(r.service()), ck.w.roleOn(r.h, d.clone)
-			if role != nil && slices.ContainsFunc(st.Services, func(x api.Service) bool {
+			roleFailedHere := func(x api.Service) bool {
 				return x.Name == role.name && x.State == api.ServiceFailed && x.LastOwner == r.h.id
-			}) {
+			}
+			if role != nil && slices.ContainsFunc(st.Services, roleFailedHere) {
 				continue
 			}
 			overdue := r.relapsed && ck.w.sim.Now()-r.relapsedAt > s.steadyAfter()
@@ -215,16 +225,20 @@ func (ck *checker) worksOn(st *executor.Status, s *service, h *host, parts []str
 		return false
 	}
 	actions := []string{actionStart, actionCheck}
-	if s.touches(h) { // what runs is not stopped on the chance that the rest starts then
+	// If some of the service is on h already, its other parts must be restarted beside that. The cluster does not stop
+	// what runs on the chance that a full start would work.
+	if s.touches(h) {
 		actions = append(actions, actionRestart)
 	}
 	if slices.ContainsFunc(parts, func(part string) bool { return h.hasDefect(part, actions...) }) {
 		return false
 	}
-	return ck.eligible(st, s, h) && !slices.ContainsFunc(ck.w.services, func(o *service) bool {
+	// A related service that has not settled may keep s away from h, or keep stopping it.
+	mayDisturb := func(o *service) bool {
 		restless := ck.w.sim.Now()-o.clients.actedAt < o.steadyAfter() || ck.blind(o)
 		return o != s && s.relatesTo(o) && o.canExistOn(h.id) && restless
-	})
+	}
+	return ck.eligible(st, s, h) && !slices.ContainsFunc(ck.w.services, mayDisturb)
 }
 
 // mayBeBarredFor reports whether failed stops of a service may have had a host fenced twice. The service then stays
@@ -257,7 +271,7 @@ func (s *service) relatesTo(o *service) bool {
 	if slices.ContainsFunc(s.Require, func(c resource.Condition) bool { return c.Service == o.confName }) {
 		return true
 	}
-	if s.exclusive+o.exclusive > 0 {
+	if s.exclusive+o.exclusive > 0 { // One of the two wants a node for itself.
 		return true
 	}
 	return len(s.Uses) > 0 && len(o.Uses) > 0

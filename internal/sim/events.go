@@ -17,6 +17,9 @@ import (
 // learn of a logoff or a panic before corosync's token timeout. A service's successor is the node that may start it as
 // soon as its owner is proven off; that right has a lease. Events may be false, late or lost, and none of that may get
 // a healthy node fenced or a service started twice.
+//
+// An event reaches fenced as a fencing.Vote, which has nothing to do with the votes of quorum. A host is "watched" if
+// z/VM reports its failures. world.chance takes a percentage, and upTo and between draw a random duration.
 
 // wholeRun is the lease of a simulated subscription. Heartbeats are not simulated; only the time that they need to
 // detect a broken subscription is.
@@ -45,7 +48,8 @@ type eventFault struct {
 	do   func(*host)
 }
 
-// eventFault makes one of eventFaults happen, if the host is a guest with events.
+// eventFault makes one of eventFaults happen, if the host is a guest with events. It hits the host that runs s, or h
+// if s runs nowhere.
 func (w *world) eventFault(h *host, s *service) {
 	if owner := w.host(s.node); owner != nil {
 		h = owner
@@ -70,16 +74,18 @@ func (h *host) sendGuestEvent(verb api.VoteVerb) {
 	}
 	w, now := h.w, h.w.sim.Now()
 	h.reportedFailed = h.reportedFailed || verb == api.VoteFailed
-	for _, o := range w.hosts {
-		d := o.fenced
-		if d == nil || now < d.deafUntil {
+	for _, receiver := range w.hosts {
+		subscriber := receiver.fenced
+		// A subscription loses all events until deafUntil, and holds them back until lateUntil.
+		if subscriber == nil || now < subscriber.deafUntil {
 			continue
 		}
-		if h.systemLost || !o.site.reaches(h.site, fenceTraffic) {
+		// The event comes from the z/VM system of h, which must be alive and in reach.
+		if h.systemLost || !receiver.site.reaches(h.site, fenceTraffic) {
 			continue
 		}
-		d.After(max(d.lateUntil-now, 0)+w.upTo(20*time.Millisecond), func() {
-			d.Vote(fencing.Vote{Verb: verb, Node: h.id, Voter: "z/VM"})
+		subscriber.After(max(subscriber.lateUntil-now, 0)+w.upTo(20*time.Millisecond), func() {
+			subscriber.Vote(fencing.Vote{Verb: verb, Node: h.id, Voter: "z/VM"})
 		})
 	}
 }
@@ -207,7 +213,7 @@ func (h *host) moveWhileSuccessorsLag(span time.Duration) {
 		for _, o := range w.hosts {
 			if o.name == s.Successor && o.rgmanager != nil {
 				o.rgmanager.lag(span)
-			} else if o != h {
+			} else if o != h { // The target is the last host that is neither the owner nor the lagging successor.
 				r.Node = o.id
 			}
 		}
@@ -227,10 +233,11 @@ func (h *host) diesWithRgmanager() {
 	w, o := h.w, h.w.anyHost()
 	h.dies()
 	w.soon(2*time.Second, func() {
-		if life := o.bootCount; o.rgmanager != nil && !w.sim.Frozen(o.id) {
+		boot := o.bootCount // The restart below does nothing if the host has rebooted by then.
+		if o.rgmanager != nil && !w.sim.Frozen(o.id) {
 			w.line(o.id, platform.LevelInfo, "rgmanager of %s is killed", o.name)
 			o.rgmanager.kill()
-			w.sim.After(w.upTo(15*time.Second), func() { o.startRgmanager(life) })
+			w.sim.After(w.upTo(15*time.Second), func() { o.startRgmanager(boot) })
 		}
 	})
 }
@@ -266,7 +273,7 @@ func (p *rgmanagerProcess) catchUp() {
 // would take down a healthy member.
 func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 	w := d.h.w
-	if a.StatusOnly || a.SwitchOn {
+	if a.StatusOnly || a.SwitchOn { // These switch nothing off.
 		return
 	}
 	w.count("early attempts")
@@ -280,7 +287,7 @@ func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 		theirs, _ := w.sim.Ring(id)
 		return theirs != ring || w.sim.Frozen(id) || w.elapsed()-w.host(id).thawedAt < staleLag
 	}
-	// fenced hears of a change a moment after the engine, so it may still act on the disturbed ring.
+	// fenced hears of a change up to staleLag after the engine, so it may still act on the disturbed ring.
 	justChanged := w.sim.Now()-w.healedAt < staleLag || ring.Seq != d.reported[a.Node].Ring
 	if w.partitioned || justChanged {
 		return

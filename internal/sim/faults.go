@@ -15,6 +15,10 @@ import (
 // This file injects the random faults of a run, and repairs them at its end. nextFault is the loop, and fault picks
 // one fault. The first part of the file stands in for fenced in runs without Config.Fencing. A ring is one membership
 // of the cluster engine (corosync); a later ring has a higher seq.
+//
+// w.chance(n) is true in n of 100 cases, and w.upTo and w.between draw a duration. w.noteFaultDuration returns its
+// argument, and tells the run that a fault lasts that long. h.run calls a function now, or when the frozen host is
+// thawed. A part is one resource of a service.
 
 // ring is the membership as a host's engine reports it.
 type ring struct {
@@ -52,7 +56,7 @@ func (w *world) watchFencing() {
 		if h.beingFenced || by == nil {
 			continue
 		}
-		if !h.offNow {
+		if !h.offNow { // offNow says that it has been fenced since its last boot.
 			w.fenceLater(by, h)
 		}
 		w.scheduleFencingCheck()
@@ -88,13 +92,13 @@ func (w *world) fenceLater(by, h *host) {
 			w.line(by.id, platform.LevelInfo, "fencing of %s fails", h.name)
 			return
 		}
-		was := h.poweredOn
+		wasOn := h.poweredOn
 		h.off("fenced by " + by.name)
 		h.offNow, h.offRing = true, r.seq
 		w.markIdle(h)
 		w.line(by.id, platform.LevelInfo, "%s is fenced", h.name)
 		w.announceOff(h)
-		if was {
+		if wasOn {
 			h.bootLater()
 		}
 	})
@@ -103,12 +107,12 @@ func (w *world) fenceLater(by, h *host) {
 // announceOff tells each rgmanager whose ring misses the host that the host is off, once for each ring. It keeps the
 // newest of those rings in h.offRing, for an rgmanager that starts later.
 func (w *world) announceOff(h *host) {
-	for _, o := range w.hosts {
-		p := o.rgmanager
+	for _, observer := range w.hosts {
+		p := observer.rgmanager
 		if p == nil {
 			continue
 		}
-		r, ok := w.ringOf(o)
+		r, ok := w.ringOf(observer)
 		if !ok || slices.Contains(r.members, h.id) {
 			continue
 		}
@@ -118,10 +122,10 @@ func (w *world) announceOff(h *host) {
 			continue
 		}
 		p.announcedOff[h.id] = seq
-		life := h.bootCount
+		boot := h.bootCount
 		w.sim.After(w.upTo(20*time.Millisecond), func() {
-			o.run(func() {
-				if h.bootCount == life && o.rgmanager == p {
+			observer.run(func() {
+				if h.bootCount == boot && observer.rgmanager == p {
 					p.Step(executor.NodeSafe{Node: h.id, Ring: seq})
 				}
 			})
@@ -129,7 +133,8 @@ func (w *world) announceOff(h *host) {
 	}
 }
 
-// nextFault makes faults until the end.
+// nextFault injects a fault and schedules the next one, until the run reaches end. In a long gap between two faults,
+// the time in which nothing would happen is skipped.
 func (w *world) nextFault(end time.Duration) {
 	if w.elapsed() >= end {
 		return
@@ -409,34 +414,33 @@ func (w *world) shortage(h *host, s *service) {
 	})
 }
 
-// togetherFaults of a hundred faults are pauses of several nodes, with
-// Config.Together.
+// togetherFaults is the percentage of faults that pause several nodes at once, with Config.Together.
 const togetherFaults = 8
 
 // pauseSome freezes several nodes, or all, at the same moment, as their common hypervisor might. Around that time the
 // network may split, and a node that is not frozen may crash.
 func (w *world) pauseSome() {
 	w.count("pauses")
-	all := w.rng.Perm(len(w.hosts))
-	k := 2 + w.rng.IntN(len(all)-1)
-	last := w.between(200*time.Millisecond, 40*time.Second)
-	if w.chance(40) { // before, while they are paused, or as they go on
-		w.sim.After(w.noteFaultDuration(w.upTo(last+last/4)), w.splitUnlessOver)
+	shuffled := w.rng.Perm(len(w.hosts))
+	count := 2 + w.rng.IntN(len(shuffled)-1)
+	longest := w.between(200*time.Millisecond, 40*time.Second)
+	if w.chance(40) { // The network splits before the pause, during it, or as the nodes resume.
+		w.sim.After(w.noteFaultDuration(w.upTo(longest+longest/4)), w.splitUnlessOver)
 		if w.chance(50) {
 			w.split()
 		}
 	}
-	at := w.noteFaultDuration(w.upTo(3 * time.Second))
-	same := w.chance(50)
-	w.sim.After(at, func() {
+	delay := w.noteFaultDuration(w.upTo(3 * time.Second))
+	sameDuration := w.chance(50)
+	w.sim.After(delay, func() {
 		if w.faultsOver {
 			return
 		}
-		for _, i := range all[:k] {
+		for _, i := range shuffled[:count] {
 			h := w.hosts[i]
-			d := last
-			if !same {
-				d = w.between(200*time.Millisecond, last)
+			d := longest
+			if !sameDuration {
+				d = w.between(200*time.Millisecond, longest)
 			}
 			if h.poweredOn && !w.sim.Frozen(h.id) {
 				w.line(h.id, platform.LevelInfo, "%s is frozen, at the same time as others", h.name)
@@ -445,9 +449,9 @@ func (w *world) pauseSome() {
 			}
 		}
 	})
-	if k < len(all) && w.chance(30) {
-		h := w.hosts[all[k]]
-		w.sim.After(w.noteFaultDuration(at+w.upTo(last)), func() {
+	if count < len(shuffled) && w.chance(30) {
+		h := w.hosts[shuffled[count]]
+		w.sim.After(w.noteFaultDuration(delay+w.upTo(longest)), func() {
 			if !w.faultsOver {
 				h.crash()
 			}
@@ -503,7 +507,7 @@ func (w *world) update() {
 
 // randomUserRequest sends a random request of an administrator about a service.
 func (w *world) randomUserRequest(h *host, s *service) {
-	// Such a service is a plain virtual machine, which can be migrated.
+	// A service with keepOnAdd is a plain virtual machine, which can be migrated.
 	if s.keepOnAdd && w.chance(40) {
 		w.migrateByHand(s)
 		return
@@ -580,7 +584,7 @@ func (w *world) migrateByHand(s *service) {
 			return
 		}
 	}
-	st := h.rgmanager.Core().Status()
+	st := h.rgmanager.Core().Status() // ringOf has shown that every host has an rgmanager.
 	if slices.ContainsFunc(st.Nodes, func(n executor.NodeStatus) bool { return n.Leaving }) {
 		return // An rgmanager that is leaving would not find the guest on its node.
 	}
@@ -594,7 +598,16 @@ func (w *world) migrateByHand(s *service) {
 	w.line(0, platform.LevelInfo, "somebody moves %s from %s to %s by hand", s.name, h.name, to.name)
 	h.migrated(s, to.name)
 	w.noFaultsUntil = w.sim.Now() + w.noteFaultDuration(20*time.Second)
+	w.checkUntilMoveNoticed(h, s)
+}
+
+// checkUntilMoveNoticed has the rgmanager of h check a guest that was moved away from h. Regular checks of healthy
+// services are not simulated, so it repeats the check until rgmanager has noticed.
+func (w *world) checkUntilMoveNoticed(h *host, s *service) {
 	p := h.rgmanager
+	startedHere := func(x api.Service) bool {
+		return x.Name == s.name && x.State == api.ServiceStarted && x.Owner == h.id
+	}
 	var check func()
 	check = func() {
 		h.run(func() {
@@ -602,11 +615,8 @@ func (w *world) migrateByHand(s *service) {
 				return
 			}
 			p.Step(executor.Check{Service: s.name})
-			// Regular checks of healthy services are not simulated, so repeat this one until rgmanager has noticed.
-			if h.parts[s.name+"/"+s.parts[0]] == down &&
-				slices.ContainsFunc(p.Core().Status().Services, func(x api.Service) bool {
-					return x.Name == s.name && x.State == api.ServiceStarted && x.Owner == h.id
-				}) {
+			guestIsGone := h.parts[s.name+"/"+s.parts[0]] == down // The first part is the virtual machine itself.
+			if guestIsGone && slices.ContainsFunc(p.Core().Status().Services, startedHere) {
 				w.sim.After(vmCheckInterval, check)
 			}
 		})
@@ -638,22 +648,22 @@ func (w *world) failed(s *service) bool {
 // checker which services a person has frozen, disabled or put under maintenance, because less is expected of those.
 func (w *world) sendRequest(h *host, r state.Request) {
 	if p := h.rgmanager; p != nil && !w.sim.Frozen(h.id) {
-		service := ""
+		subject := ""
 		if about, ok := r.(state.ServiceRequest); ok {
-			service, _ = about.Subject()
+			subject, _ = about.Subject()
 		}
 		for _, s := range w.services {
 			switch r.(type) {
 			case state.Freeze:
-				s.leftToPeople = s.leftToPeople || s.name == service
+				s.leftToPeople = s.leftToPeople || s.name == subject
 			case state.Disable:
-				s.userDisable = s.userDisable || s.name == service
+				s.userDisable = s.userDisable || s.name == subject
 			case state.BeginMaintenance:
 				s.leftToPeople = true
 			}
 		}
 		w.disturbedAt = w.sim.Now()
-		w.line(h.id, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r, service)
+		w.line(h.id, platform.LevelInfo, "somebody on %s asks to %s %s", h.name, r, subject)
 		p.Submit(r, w.recordRequest(p, r))
 	}
 }

@@ -20,8 +20,9 @@ var errNoQdiskd = errors.New("qdiskd is not running")
 
 // qdiskAgent is a process of fence_qdisk, which only asks the qdiskd of its host.
 type qdiskAgent struct {
+	// h is the simulated host on which the agent runs, and victim is the one to be fenced.
 	h, victim *host
-	// over takes the result. It is nil once the process has ended.
+	// over is called with the result. It is nil once the process has ended or was killed.
 	over func(method.Ended)
 }
 
@@ -29,14 +30,17 @@ type qdiskAgent struct {
 // other than "on" and "status" fences the victim, once fenced permits that. After kill, the steps that are still
 // scheduled report nothing.
 func (a *qdiskAgent) start(action string, caller vmsim.Caller) (kill func()) {
-	a.h.After(5*time.Millisecond, func() {
+	const startupTime = 5 * time.Millisecond
+	a.h.After(startupTime, func() {
 		switch {
-		case a.over == nil, action == agentproto.On:
+		case a.over == nil: // The process was killed meanwhile.
+			return
+		case action == agentproto.On:
 			a.end(nil)
 		case action == agentproto.Status:
 			a.status(qdiskStatusLimit)
 		default:
-			caller.Order(func() { a.h.After(0, a.fence) })
+			caller.Order(func() { a.h.After(0, a.fence) }) // Order waits for the permit of fenced.
 		}
 	})
 	return func() { a.over = nil }
@@ -57,6 +61,7 @@ func (a *qdiskAgent) status(left time.Duration) {
 	a.end(err)
 }
 
+// fence asks the local qdiskd to fence the victim. The reply comes through qdiskdProcess.Fenced.
 func (a *qdiskAgent) fence() {
 	q, disk := a.h.qdiskd, a.h.w.disk
 	if q == nil || a.over == nil {
@@ -110,7 +115,7 @@ func (q *qdiskdProcess) Fenced(result quorumdisk.Fenced) {
 }
 
 // resetIfExpired resets a frozen host whose watchdog has expired meanwhile. fence_qdisk assumes that the watchdog of a
-// paused machine goes on.
+// paused machine goes on. It does nothing without a quorum disk, or in a simulation in which only qdiskd runs.
 func (h *host) resetIfExpired() {
 	if h.w.disk == nil || h.w.diskOnly {
 		return

@@ -30,6 +30,10 @@ import (
 // A victim is a node that must be fenced. An attempt is one run of its fence methods. An order is a request to a fence
 // device to switch the victim off, and a permit is fenced's consent to one order. A proof is a test that a node can be
 // fenced. A cluster.Member is one process of fenced, so a restarted daemon is another member.
+//
+// A probe only asks for the power of a node that may be healthy. An early attempt is against a node that is still a
+// member, because its hypervisor has reported a failure. A story is a short run with many faults in a row; w.story is
+// nil in other runs. w.violation records a broken rule under the rule's name.
 
 // fenceWorld runs the real fencing code: fenced on every host, the methods of the configuration, and the core of
 // fence_zvmip on simulated z/VM systems. Devices of other kinds are assumed to work most of the time.
@@ -95,12 +99,13 @@ type fencedProcess struct {
 	override bool
 	// stopped are the members that this process saw leave the group cleanly.
 	stopped map[cluster.Member]bool
-	// reported is what fenced last said of each node, since it last took over the state of others. wasMember is
-	// true if it was a member itself then.
-	reported  map[cluster.NodeID]reportedNode
-	wasMember bool
+	// reported is what fenced last said of each node, since it last took over the state of others.
+	reported map[cluster.NodeID]reportedNode
+	// selfWasMember is true if those reports had its own node as a member.
+	selfWasMember bool
+	// transfers is how often it had taken over the state of others, as of those reports.
 	transfers uint64
-	// Its subscription loses events until deafUntil, and holds them back until lateUntil.
+	// Its subscription to the events of z/VM loses events until deafUntil, and holds them back until lateUntil.
 	deafUntil, lateUntil time.Duration
 	// silences counts the calls of noticeSilence. Only the reports of the newest one are repeated.
 	silences int
@@ -114,7 +119,8 @@ type fencedProcess struct {
 // reportedNode is what a daemon last said of a node.
 type reportedNode struct {
 	api.FenceNode
-	// bootCount is the boot of the host that must have ended before the node may be called off. 0 means any.
+	// bootCount is the boot of the host that must have ended before the node may be called off. It is 0 if no
+	// particular boot is meant.
 	bootCount int
 }
 
@@ -147,7 +153,7 @@ func input(agent, stdin string) vmsim.Input {
 // Assumptions says in one line each how nodes are fenced in a simulation of a
 // configuration, and what of it is not simulated.
 func Assumptions(c *config.Config) (out []string) {
-	var real, systems, modelled, assumed, none []string
+	var onZVM, systems, modelled, assumed, none []string
 	layout, err := layoutZVM(c, guestsOnFirst)
 	if err != nil {
 		why, _, _ := strings.Cut(err.Error(), "\n")
@@ -165,7 +171,7 @@ func Assumptions(c *config.Config) (out []string) {
 		for _, m := range n.Methods {
 			for _, d := range m.Devices {
 				if agent, in, simulated := zvmDevice(c, d); simulated && err == nil {
-					add(&real, n.Name)
+					add(&onZVM, n.Name)
 					for _, s := range in.Members {
 						add(&systems, s)
 					}
@@ -177,10 +183,10 @@ func Assumptions(c *config.Config) (out []string) {
 			}
 		}
 	}
-	if len(real) > 0 {
+	if len(onZVM) > 0 {
 		out = append(out,
 			fmt.Sprintf("%s: fenced by the code of the z/VM agents, at simulated systems %s",
-				strings.Join(real, ", "), strings.Join(systems, ", ")))
+				strings.Join(onZVM, ", "), strings.Join(systems, ", ")))
 	}
 	if len(layout.watched) > 0 {
 		out = append(out, "z/VM reports logoffs and panics, sometimes late or wrongly; "+
@@ -268,11 +274,11 @@ func (f *fenceWorld) guestChanged(a zvmsim.Changed) {
 // fencedOff records that fencing has switched a host off.
 func (f *fenceWorld) fencedOff(h *host, why string) {
 	w := f.w
-	was := h.poweredOn
+	wasOn := h.poweredOn
 	h.off(why)
 	w.markIdle(h)
 	h.fencedOff = true
-	if was && !h.systemLost {
+	if wasOn && !h.systemLost {
 		f.checkRaceSurvivor(h)
 	}
 	h.bootLater()
@@ -288,15 +294,16 @@ func (f *fenceWorld) checkRaceSurvivor(h *host) {
 	if w.story != nil || !racingPair {
 		return
 	}
-	o := w.hosts[0]
-	if o == h {
-		o = w.hosts[1]
+	other := w.hosts[0]
+	if other == h {
+		other = w.hosts[1]
 	}
-	if !o.fencedOff || o.poweredOn {
+	if !other.fencedOff || other.poweredOn { // The other node has survived, or is off for another reason.
 		return
 	}
 	disturbances := []time.Duration{
-		f.lastFaultAt, h.thawedAt, o.thawedAt, h.frozenSince, o.frozenSince, h.engineStartedAt, o.engineStartedAt,
+		f.lastFaultAt, h.thawedAt, other.thawedAt, h.frozenSince, other.frozenSince,
+		h.engineStartedAt, other.engineStartedAt,
 	}
 	recent := func(t time.Duration) bool { return t != 0 && w.elapsed()-t <= time.Minute }
 	if !slices.ContainsFunc(disturbances, recent) {
@@ -450,22 +457,24 @@ func (d *fencedProcess) AskStatus(a method.Start, ended func(method.Ended)) (kil
 	return d.h.program(d)(a, ended)
 }
 
-// Ask asks rgmanager of the same host. What qdiskd says comes by Publish.
+// Ask answers a question that a real fenced would put to another daemon of its host, or to the system. An answer is a
+// number, with 1 for yes and 0 for no.
 func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (cancel func()) {
-	p := d.h.rgmanager
+	rgmanager := d.h.rgmanager
 	switch q := q.(type) {
 	case fenced.Weight:
 		if len(d.h.w.services) == 0 {
 			break // Without services, the story sets the weights.
 		}
-		if p != nil {
+		if rgmanager != nil {
+			// A muted rgmanager answers only once that has ended.
 			late := func(t time.Duration, do func()) { d.After(max(t, d.h.mutedUntil-d.h.w.sim.Now()), do) }
-			return vmsim.Weigh(p.Daemon, q, late, answer)
+			return vmsim.Weigh(rgmanager.Daemon, q, late, answer)
 		}
 		d.After(time.Millisecond, func() { answer(0, fenced.ErrNotRunning) })
 	case fenced.HandOver:
 		d.After(time.Millisecond, func() {
-			if p == nil || p.dead {
+			if rgmanager == nil || rgmanager.dead {
 				answer(0, fenced.ErrNotRunning)
 				return
 			}
@@ -473,7 +482,7 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 				answer(0, fenced.ErrNoAnswer)
 				return
 			}
-			p.Shutdown(false)
+			rgmanager.Shutdown(false)
 			answer(0, nil)
 		})
 	case fenced.SpareVotes:
@@ -484,11 +493,8 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 	case fenced.Idle:
 		answer(oneIf(d.h.idle), nil)
 	case fenced.DiskNext:
-		if q := d.h.qdiskd; q != nil && q.core.Core().NextInLine() {
-			answer(1, nil)
-		} else {
-			answer(0, nil)
-		}
+		qdiskd := d.h.qdiskd
+		answer(oneIf(qdiskd != nil && qdiskd.core.Core().NextInLine()), nil)
 	case fenced.UsesDLM:
 		answer(oneIf(d.h.usesDLM), nil)
 	case fenced.Restarting:
@@ -584,7 +590,8 @@ func (d *fencedProcess) begin(a fencing.Fence) {
 	at := &attempt{Fence: a, d: d, victim: w.host(a.Node), startedAt: w.sim.Now()}
 	w.fences.attempts = append(w.fences.attempts, at)
 	w.line(h.id, platform.LevelInfo, "%s begins to fence %s", h.name, at.victim.name)
-	if k := d.reported[a.Node]; k.Instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: k.Instance}] {
+	instance := d.reported[a.Node].Instance
+	if instance != 0 && d.stopped[cluster.Member{Node: a.Node, Instance: instance}] {
 		w.violation("fencing who left", "%s fences %s, whose fenced was stopped in order", h.name, at.victim.name)
 	}
 	if a.StatusOnly { // It only asks whether the victim is off, so the rules for real attempts do not apply.
@@ -642,7 +649,7 @@ func (d *fencedProcess) running() bool { return d != nil && !d.dead && !d.h.w.si
 // A change needs a moment to reach all daemons, so the rules are judged after disksim.RuleGrace.
 func (d *fencedProcess) checkAttemptStart(at *attempt) {
 	h, w := d.h, d.h.w
-	before, quorateAtStart := d.ring()
+	ringAtStart, quorateAtStart := d.ring()
 	// The votes of a disk come and go without a new ring.
 	if w.disk != nil && w.disk.Member(h.id).JustQuorate() {
 		quorateAtStart = true
@@ -655,7 +662,7 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 		if !o.d.running() || w.fences.lastMemberAt[at.victim.id] > o.startedAt {
 			continue // An attempt may continue after its victim is back, to switch it on again.
 		}
-		if theirs, _ := o.d.ring(); theirs == before {
+		if theirs, _ := o.d.ring(); theirs == ringAtStart {
 			others = append(others, o)
 		}
 	}
@@ -676,25 +683,34 @@ func (d *fencedProcess) checkAttemptStart(at *attempt) {
 					h.name, o.d.h.name, at.victim.name)
 			}
 		}
-		for _, x := range w.hosts {
-			o := x.fenced
-			if o == d || !o.running() {
-				continue
-			}
-			if theirs, _ := o.ring(); theirs != mine || mine != before {
-				continue
-			}
-			if in := o.Core().Info(); !slices.Contains(in.Members, x.id) || !in.Current {
-				continue
-			}
-			k := o.reported[h.id]
-			aboutThisProcess := k.Ring != 0 && k.Instance == d.Self().Instance
-			if aboutThisProcess && k.State == api.NodeVictim {
-				w.violation("fencing by a victim", "%s fences %s, but is a victim itself, as %s knows",
-					h.name, at.victim.name, x.name)
-			}
-		}
+		d.checkFencerIsNoVictim(at, ringAtStart, mine)
 	})
+}
+
+// checkFencerIsNoVictim checks that no other fenced regards d, which runs the attempt, as a victim. Only a current
+// member of the domain counts, and only if it is in the ring that d has had both at the start and now.
+func (d *fencedProcess) checkFencerIsNoVictim(at *attempt, ringAtStart, ringNow cluster.RingID) {
+	h, w := d.h, d.h.w
+	for _, otherHost := range w.hosts {
+		other := otherHost.fenced
+		if other == d || !other.running() {
+			continue
+		}
+		theirs, _ := other.ring()
+		if theirs != ringNow || ringNow != ringAtStart {
+			continue
+		}
+		info := other.Core().Info()
+		if !slices.Contains(info.Members, otherHost.id) || !info.Current {
+			continue
+		}
+		report := other.reported[h.id]
+		aboutThisProcess := report.Ring != 0 && report.Instance == d.Self().Instance
+		if aboutThisProcess && report.State == api.NodeVictim {
+			w.violation("fencing by a victim", "%s fences %s, but is a victim itself, as %s knows",
+				h.name, at.victim.name, otherHost.name)
+		}
+	}
 }
 
 // checkAttemptCanceled checks an attempt that fenced cancels. A request to z/VM cannot be taken back, so no agent
@@ -740,7 +756,7 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 			return func() {}
 		}
 	}
-	caller := by.caller(a, victim)
+	caller := by.caller(a, victim) // It accepts a nil receiver.
 	caller.Reaches = h.reachesSystem
 	caller.Ledger = w.fences.ledgerOf(h)
 	if w.disk != nil && path.Base(a.Agent) == config.AgentQdisk {
@@ -768,7 +784,9 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 			return
 		}
 		e := method.Ended{}
-		switch answer, powerless := withoutPower(a.Agent, in.Action, victim); {
+		// Some agents cannot switch a node off, and only look for evidence that it is down.
+		answer, powerless := withoutPower(a.Agent, in.Action, victim)
+		switch {
 		case w.sim.Now() < w.fencingFailsUntil:
 			e.Exit, e.Detail = 1, "the device does not answer"
 		case powerless:
@@ -798,21 +816,22 @@ func (d *fencedProcess) Changed() {
 		return
 	}
 	if t := d.Core().Transfers(); t != d.transfers {
-		d.transfers, d.wasMember = t, false // fenced has taken over the state of others, so its reports start over.
+		// fenced has taken over the state of others, so its reports start over.
+		d.transfers, d.selfWasMember = t, false
 		clear(d.reported)
 		clear(d.stopped)
 		d.witnessed = nil
 	}
 	nodes := d.Core().Nodes()
-	self := slices.ContainsFunc(nodes, func(n api.FenceNode) bool {
+	selfIsMember := slices.ContainsFunc(nodes, func(n api.FenceNode) bool {
 		return n.ID == h.id && n.State == api.NodeMember
 	})
 	for _, n := range nodes {
 		if o := w.host(n.ID); n.Ring != 0 && o != nil { // With ring 0, the entry says nothing yet.
-			d.checkReportedNode(n, o, self)
+			d.checkReportedNode(n, o, selfIsMember)
 		}
 	}
-	d.wasMember = self
+	d.selfWasMember = selfIsMember
 	d.notifyRgmanager()
 }
 
@@ -857,7 +876,7 @@ func (d *fencedProcess) checkReportedNode(n api.FenceNode, o *host, selfIsMember
 		}
 	default:
 		// Only a fenced that has been a member throughout has to keep track of its victims.
-		if selfIsMember && d.wasMember {
+		if selfIsMember && d.selfWasMember {
 			d.checkNotForgotten(n, old, o)
 		}
 	}

@@ -16,6 +16,9 @@ import (
 // bootCount rises at each power-on and at each power-off. A timer remembers it (often as "life"), and does nothing if
 // it has changed. A frozen host is a paused virtual machine: its work waits in backlog until it is thawed. The engine
 // is the stand-in for corosync. A part is one resource of a service, with the key "service/type:name".
+//
+// There are two special kinds of run. A story (w.story) is a short run of z/VM guests with many faults in a row, after
+// which an operator starts the guests that are off. With w.diskOnly, the nodes run only qdiskd.
 type host struct {
 	w               *world
 	id              cluster.NodeID
@@ -72,10 +75,10 @@ type host struct {
 	wronglyAckedBoot      int    // the bootCount at which a person wrongly acknowledged it as off
 }
 
-// runsBoot reports whether the host is on, and still in the boot with a bootCount.
+// runsBoot reports whether the host is on, and has not been off since its bootCount was count.
 func (h *host) runsBoot(count int) bool { return h.poweredOn && h.bootCount == count }
 
-// boot switches a machine on.
+// boot switches a machine on. A z/VM guest that is logged off is logged on at the simulated hypervisor instead.
 func (h *host) boot() {
 	if h.systemLost {
 		return
@@ -83,7 +86,7 @@ func (h *host) boot() {
 	f := h.w.fences
 	isGuest := f != nil && f.hv != nil && h.guest != ""
 	if isGuest && f.hv.State(h.guest) != zvmsim.On {
-		f.hv.Do(zvmsim.LogOn{Guest: h.guest}) // guestChanged does the rest.
+		f.hv.Do(zvmsim.LogOn{Guest: h.guest}) // The hypervisor reports the logon to guestChanged, which does the rest.
 		return
 	}
 	h.powerOn()
@@ -183,8 +186,8 @@ func (h *host) off(why string) {
 	h.w.observe()
 }
 
-// bootLater lets a machine come back. In a story it does if z/VM still has it logged
-// on; if not, an operator is needed.
+// bootLater boots a machine again after a while, unless the run is manual, in which nothing restarts by itself. In a
+// story, the machine comes back only if z/VM still has it logged on; otherwise an operator is needed.
 func (h *host) bootLater() {
 	if h.w.manual {
 		return
@@ -227,6 +230,7 @@ func (h *host) thawIn(d time.Duration) {
 	})
 }
 
+// loseEngine ends the cluster engine of a machine that stays on.
 func (h *host) loseEngine() {
 	w := h.w
 	if !h.engineRuns() {
@@ -260,6 +264,7 @@ func (h *host) freeze() {
 	h.w.observe()
 }
 
+// thaw resumes a frozen host and runs its backlog. If its watchdog has expired meanwhile, the host is reset instead.
 func (h *host) thaw() {
 	h.resetIfExpired()
 	if !h.w.sim.Frozen(h.id) {
@@ -282,6 +287,7 @@ func (h *host) restartEngine() {
 	h.startEngine(time.Second, 3*time.Second)
 }
 
+// recordSpan adds to the trace that the host has been in a state, such as "off", from a time until now.
 func (h *host) recordSpan(what string, from time.Duration) {
 	if h.w.cfg.Trace && h.w.elapsed() > from {
 		h.w.res.Spans = append(h.w.res.Spans, Span{h.id, what, from, h.w.elapsed()})
@@ -296,7 +302,7 @@ func (h *host) After(d time.Duration, do func()) {
 		switch {
 		case h.bootCount != life || !h.poweredOn:
 			return
-		case h.w.sim.Frozen(h.id): // Only this case pays for another closure.
+		case h.w.sim.Frozen(h.id): // The call waits for the thaw, so the boot must be checked again then.
 			h.run(func() {
 				if h.bootCount == life && h.poweredOn {
 					do()

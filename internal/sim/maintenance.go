@@ -11,8 +11,8 @@ import (
 // switch all nodes off and on. No node may be fenced, and every fenced must know the latest end of maintenance mode.
 func (s *story) maintenance() {
 	w := s.w
-	w.faultsOver = true
-	var until time.Time
+	w.faultsOver = true // This story has no random faults.
+	var until time.Time // It is the end of maintenance mode as last set, or zero if that mode is off.
 	settle := func() {
 		s.advance(20 * time.Second)
 		s.await("well again", 5*time.Minute, s.fencingProblem)
@@ -33,27 +33,27 @@ func (s *story) maintenance() {
 			s.interruptRestart(h)
 		}
 		settle()
-		if w.fences.lastAttemptAt != 0 {
+		if w.fences.lastAttemptAt != 0 { // It stays 0 until the first attempt to fence.
 			w.violation("fencing who is healthy", "a node was fenced, although none has failed")
 		}
 		w.check.checkMaintenance(until)
 	}
 }
 
-// setMaintenance begins or ends maintenance mode at a host. Sometimes another one misses that, and then is the first
-// to start after a power failure.
+// setMaintenance turns maintenance mode on at a host, or off if until is zero. Sometimes the fenced of another host is
+// down and misses that, and this host is then the first to start after a power failure.
 func (s *story) setMaintenance(h *host, until time.Time) {
 	w, absent := s.w, s.w.anyHost()
 	misses := absent != h && w.chance(50)
 	if misses {
 		w.note("fenced of %s is stopped", absent.name)
-		w.fences.toldToLeave[absent.fenced.Self()] = true
+		w.fences.toldToLeave[absent.fenced.Self()] = true // So the checks do not take its end for a failure.
 		absent.fenced.Terminate()
-		s.advance(500 * time.Millisecond) // the next one starts after a second or more
+		s.advance(500 * time.Millisecond) // It stays down meanwhile, because a restart takes a second or more.
 	}
 	w.note("somebody on %s disarms until %v", h.name, until)
 	if !until.IsZero() {
-		until = until.Add(h.clockError)
+		until = until.Add(h.clockError) // The command gives the time by the host's own clock.
 	}
 	h.fenced.Step(fencing.SetMaintenance{Until: until})
 	s.advance(200 * time.Millisecond)
@@ -79,8 +79,8 @@ func (s *story) powerCycle(first *host) {
 	}
 }
 
-// interruptRestart restarts fenced of a host, and stops the next one at about the time
-// of its join.
+// interruptRestart restarts the fenced of a host, and stops the new process at about the time at which it joins the
+// fence domain. The other nodes must not take that for a failure.
 func (s *story) interruptRestart(h *host) {
 	w := s.w
 	w.count("interrupted restarts")
@@ -92,7 +92,7 @@ func (s *story) interruptRestart(h *host) {
 	s.advance(w.upTo(5 * time.Millisecond))
 	w.note("fenced of %s is stopped", h.name)
 	w.fences.toldToLeave[h.fenced.Self()] = true
-	h.stoppedUntil = w.sim.Now() + 15*time.Second // longer than the others wait
+	h.stoppedUntil = w.sim.Now() + 15*time.Second // Keep it down for longer than the others wait for a restart.
 	h.fenced.Terminate()
 	s.advance(15 * time.Second)
 	h.startFenced()

@@ -12,6 +12,11 @@ import (
 // This file has the stories in which the whole network fails, so that every node loses all others. If z/VM is cut off
 // too, no node can be fenced, and the nodes must rejoin without fencing when the network returns. An order is a
 // request to z/VM to switch a node off; a permit is fenced's consent to send one.
+//
+// A story is a random sequence of faults. w.chance(n) is true in n percent of the calls, and w.upTo(d) is a random
+// time of up to d. s.await(rule, limit, problem) runs the simulation until problem returns "", and reports a violation
+// of the rule if that takes longer than limit. w.count only keeps statistics, by which tests see that a case was
+// reached.
 
 // Outages says which outages of the whole network a [Story] consists of.
 type Outages uint8
@@ -29,6 +34,7 @@ const (
 func (s *story) outages() {
 	w := s.w
 	for _, h := range w.hosts {
+		// A node that uses DLM must be fenced before it rejoins, so clean outages have no such nodes.
 		h.usesDLM = s.Outages == RoughOutages && w.chance(8)
 	}
 	s.awaitCalm()
@@ -59,7 +65,7 @@ func (s *story) awaitCalm() {
 	s.advance(15 * time.Second)
 }
 
-// isolate leaves each of some hosts alone, and the others together.
+// isolate cuts each of the hosts off from all others. The remaining hosts stay connected with each other.
 func (w *world) isolate(hosts []*host) {
 	var parts [][]cluster.NodeID
 	for _, h := range hosts {
@@ -102,16 +108,18 @@ func (s *story) cleanOutage() {
 	}
 	s.awaitCalm()
 	w.count("clean outages")
+	// With two_node, each node keeps quorum alone, so it has no reason to stop its services.
 	mustKeepServices := stopped == nil && w.cfg.Conf.Cman.TwoNode
-	switch b, o := w.totals(); {
-	case b != boots:
+	bootsAfter, outagesAfter := w.totals()
+	switch {
+	case bootsAfter != boots:
 		w.violation("rejoin", "a node was fenced after an outage of the whole network")
-	case o != outages && mustKeepServices:
+	case outagesAfter != outages && mustKeepServices:
 		w.violation("rejoin", "a pair has stopped a service because of an outage of the whole network")
 	}
 }
 
-// stopRgmanager is a person who stops rgmanager. It stays off until resumeRgmanager.
+// stopRgmanager simulates a person who stops rgmanager. It stays off until resumeRgmanager.
 func (h *host) stopRgmanager() {
 	if h.running() && h.rgmanager != nil {
 		h.note("an administrator stops rgmanager on %s", h.name)
@@ -187,7 +195,8 @@ func (s *story) roughOutage() {
 	s.advance(w.upTo(time.Minute))
 }
 
-// faultOfOrders makes z/VM do something else than carry out an order.
+// faultOfOrders returns the fault with which z/VM mishandles each order. do is a constant in the syntax of
+// zvmsim.ParseFault, so an error is a bug.
 func faultOfOrders(do string) zvmsim.AddFault {
 	fault, err := zvmsim.ParseFault("function=Image_Deactivate,do=" + do)
 	if err != nil {
@@ -196,7 +205,8 @@ func faultOfOrders(do string) zvmsim.AddFault {
 	return zvmsim.AddFault{Fault: fault}
 }
 
-// refuseOrders lasts until both sides of a split may have tried. Often the link comes back as z/VM recovers.
+// refuseOrders makes z/VM answer orders with an internal error (return code 396), until both sides of a split may have
+// sent one. Often the link comes back just as z/VM recovers.
 func (s *story) refuseOrders() {
 	w, hv := s.w, s.w.fences.hv
 	hv.Do(faultOfOrders("code,rc=396,rs=0"))
@@ -226,7 +236,7 @@ func (s *story) shuffledHosts() (all []*host) {
 // duringOutage may make one more thing go wrong, and may let some time pass.
 func (s *story) duringOutage() {
 	w, h := s.w, s.w.anyHost()
-	switch w.rng.IntN(16) {
+	switch w.rng.IntN(16) { // The numbers without a case do nothing, so most calls add no fault.
 	case 0:
 		w.count("reboots in an outage")
 		h.crash()
@@ -250,7 +260,7 @@ func (s *story) duringOutage() {
 	}
 }
 
-// ackBlindly is a person who confirms that a victim is off, and does not check.
+// ackBlindly simulates a person who confirms that a victim is off, and does not check.
 func (s *story) ackBlindly(at *host) {
 	w := s.w
 	if !at.fenced.running() || len(at.fenced.Core().Info().Victims) == 0 {
@@ -259,13 +269,13 @@ func (s *story) ackBlindly(at *host) {
 	if s.Services {
 		return // The rules for services cannot hold after that.
 	}
-	x := w.host(at.fenced.Core().Info().Victims[0])
-	w.note("an administrator at %s vouches for %s (it runs: %v)", at.name, x.name, x.poweredOn)
+	victim := w.host(at.fenced.Core().Info().Victims[0])
+	w.note("an administrator at %s vouches for %s (it runs: %v)", at.name, victim.name, victim.poweredOn)
 	w.count("overrides")
-	if x.poweredOn {
-		x.wronglyAckedBoot = x.bootCount
+	if victim.poweredOn {
+		victim.wronglyAckedBoot = victim.bootCount // The checks must not blame fenced for this.
 	}
-	at.fenced.Ack(x.name)
+	at.fenced.Ack(victim.name)
 }
 
 // permitted is called when the fenced on a host permits an order. If the story asks for it, that host is cut off at

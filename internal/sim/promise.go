@@ -19,11 +19,13 @@ import (
 // compares the outcome with the promise. An outcome that is worse than promised is a violation.
 
 const (
-	// promiseLimit is how long the cluster has to keep a promise. Ours: twice the limit of fence_qdisk with the
-	// default timeouts, and executor.RetryAfter.
+	// promiseLimit is how long the cluster has to keep a promise. It allows for twice the limit of fence_qdisk with
+	// the default timeouts, plus the pause before rgmanager retries a service (executor.RetryAfter).
 	promiseLimit = 5 * time.Minute
 	// lookEvery is how often the outcome is inspected.
 	lookEvery = time.Second
+	// lookMargin is added to a timeout, so that a few inspections follow its end.
+	lookMargin = 3 * lookEvery
 )
 
 // The verdicts on a trial. Result.Counts has each after the kind of its event, as in "site: kept".
@@ -38,6 +40,7 @@ const (
 	verdictBetter = "better"
 	// verdictBeyond means that the fault is not what the promise is about.
 	verdictBeyond = "beyond"
+	// verdictBroken means that the outcome is worse than promised.
 	verdictBroken = "broken"
 )
 
@@ -113,6 +116,7 @@ func promiseOf(f statuspage.Facts, e whatif.Event) whatif.Answer {
 		if a.Event.Kind != e.Kind || a.Event.Name != e.Name {
 			continue
 		}
+		// An event of a site, host or link is identified by its name, and any other by its nodes.
 		if e.Name != "" || slices.Equal(a.Event.Nodes, e.Nodes) {
 			return a
 		}
@@ -158,7 +162,7 @@ func (r *replica) commits() bool {
 	if !r.servesAsPrimary() || r.frozen() {
 		return false
 	}
-	if r.waitsFor == nil {
+	if r.waitsFor == nil { // It has no synchronous standby.
 		return !r.db.needsStandby
 	}
 	return r.waitsFor.streams(r)
@@ -188,7 +192,8 @@ func (t *trial) needsNews() bool {
 	if strings.Contains(p.Condition(), "SSI") || strings.Contains(p.Condition(), "HMC") {
 		return true
 	}
-	if p.Survives || p.Event.Name == "" {
+	ofSiteHostOrLink := p.Event.Name != ""
+	if p.Survives || !ofSiteHostOrLink {
 		return false
 	}
 	// A promise with a gap does not name its conditions, but it names the methods. Of those, only fence_qdisk proves a
@@ -223,17 +228,25 @@ func (t *trial) owed() []string {
 	})
 }
 
+// steadyTime returns for how long an outcome must be stable before it counts. That is long enough for each node to
+// notice the fault, for a simulated defect to undo a start (holdLimit), and for a watchdog that is no longer fed to
+// expire.
+func (w *world) steadyTime() time.Duration {
+	totem := w.cfg.Conf.Totem
+	longest := max(totem.Token+totem.Consensus, holdLimit)
+	if w.disk != nil {
+		longest = max(longest, w.disk.Members[0].Setup.Watchdog) // cluster.conf gives all nodes the same timeout.
+	}
+	return longest + lookMargin
+}
+
 // await runs the simulation until the outcome is known, and sets t.down and t.outage. A good outcome counts only after
-// it has been stable for a while: long enough for each node to notice the fault, and for a watchdog that is no longer
-// fed to expire. If time runs out, a service that was down within that last while counts as down.
+// it has been stable for steadyTime. If time runs out, a service that was down within the last steadyTime counts as
+// down.
 func (t *trial) await() {
-	w, totem := t.w, t.w.cfg.Conf.Totem
+	w, hold := t.w, t.w.steadyTime()
 	began, changedAt := w.sim.Now(), w.sim.Now()
 	steadyAt := map[string]time.Duration{} // from when each service counts as up, if it does not fail again
-	hold := max(totem.Token+totem.Consensus, holdLimit) + 3*lookEvery
-	if w.disk != nil {
-		hold = max(hold, w.disk.Members[0].Setup.Watchdog+3*lookEvery)
-	}
 	for w.goesOn() {
 		w.run(w.elapsed() + lookEvery)
 		now, served := w.sim.Now(), w.served()
@@ -300,7 +313,7 @@ func (t *trial) leftBehind() string {
 	}
 	for _, s := range t.w.services {
 		h := t.w.host(s.node)
-		if h == nil || s.instanceNode != 0 {
+		if h == nil || s.instanceNode != 0 { // It is not running, or is an instance of a clone, which cannot move.
 			continue
 		}
 		stays := func(e whatif.Effect) bool {

@@ -13,8 +13,9 @@ import (
 // qnetdRound is how often the quorum device decides. Our choice.
 const qnetdRound = time.Second
 
-// qnetd is a model of corosync-qnetd and of its clients, after corosync-qdevice(8). It has none of their timeouts: a
-// client loses its vote in the round in which it loses its connection.
+// qnetd simulates a quorum device on the network: the arbiter corosync-qnetd, and its client corosync-qdevice(8) on
+// each node. A "ring" is a set of nodes that see each other, and the arbiter gives its votes to one ring. The model
+// has no timeouts: a client loses its vote in the round in which it loses its connection.
 type qnetd struct {
 	w *world
 	// holder is the ring that has the votes.
@@ -23,7 +24,7 @@ type qnetd struct {
 	clients map[cluster.NodeID]cluster.Device
 }
 
-// start begins the rounds. It does nothing if q is nil.
+// start begins the rounds. q is nil in a cluster without a quorum device, and then it does nothing.
 func (q *qnetd) start() {
 	if q != nil {
 		q.clients = map[cluster.NodeID]cluster.Device{}
@@ -31,10 +32,12 @@ func (q *qnetd) start() {
 	}
 }
 
+// round chooses the ring that gets the votes, tells each node, and schedules the next round.
 func (q *qnetd) round() {
 	q.w.sim.After(qnetdRound, q.round)
 	q.holder = q.winner()
-	for _, cast := range []bool{false, true} { // The old votes go first.
+	// The first pass withdraws votes, and the second casts them, so that two rings never have them at once.
+	for _, cast := range []bool{false, true} {
 		for _, h := range q.w.hosts {
 			ring, _ := q.w.sim.Ring(h.id)
 			if !h.engineRuns() {
@@ -48,7 +51,8 @@ func (q *qnetd) round() {
 	}
 }
 
-// winner returns the ring that gets the votes, or the zero value.
+// winner returns the ring that gets the votes, or the zero value. That is the largest ring that reaches the arbiter.
+// The algorithm ffsplit also demands at least half of the nodes.
 func (q *qnetd) winner() (winner cluster.RingID) {
 	w, best := q.w, 0
 	for _, h := range w.hosts {
@@ -60,8 +64,11 @@ func (q *qnetd) winner() (winner cluster.RingID) {
 		}
 		halfOrLess := w.partitioned && 2*len(members) <= len(w.hosts)
 		if ring == q.holder && halfOrLess {
-			return ring // Newcomers do not take the votes from a ring that has not changed.
+			// In a split, a ring that has the votes keeps them against an equal one, whatever the tie-breaker says.
+			// Its ID would be another if its members had changed.
+			return ring
 		}
+		// The size counts double, so that the tie-breaker decides only between rings of the same size.
 		rank := 2 * len(members)
 		if slices.Contains(members, q.tieBreaker()) {
 			rank++
@@ -73,6 +80,8 @@ func (q *qnetd) winner() (winner cluster.RingID) {
 	return winner
 }
 
+// tieBreaker returns the node that cluster.conf names by its ID, as "highest", or by default as the lowest. The hosts
+// are sorted by ID.
 func (q *qnetd) tieBreaker() cluster.NodeID {
 	hosts, rule := q.w.hosts, q.w.cfg.Conf.Qdevice.TieBreaker
 	if id, err := strconv.Atoi(rule); err == nil {
@@ -84,7 +93,8 @@ func (q *qnetd) tieBreaker() cluster.NodeID {
 	return hosts[0].id
 }
 
-// vote polls the engine of a host. If that has restarted, it connects for the next round.
+// vote tells the engine of a host whether it has the device's votes. If there is no connection yet, or the engine has
+// restarted, it registers the device instead, and the next round votes. A failure is retried then as well.
 func (q *qnetd) vote(h *host, ring cluster.RingID, cast bool) {
 	const name = "Qdevice"
 	ctx := context.Background()

@@ -23,24 +23,27 @@ const bootGrace = 10 * time.Second
 // deed records that the fenced process "by" has sent an order against the process "to", or has called it off.
 type deed struct{ by, to cluster.Member }
 
-// caller returns the callbacks with which an agent asks this fenced for a permit, and reports an order. An agent
-// without a ticket cannot ask, so caller records its order at once. d is nil for the agents of fence_node.
+// caller returns the callbacks with which an agent asks this fenced for a permit to send an order, and reports that
+// it has sent one. An agent without a ticket cannot ask, so caller records its order at once. d is nil for the agents
+// of fence_node.
 func (d *fencedProcess) caller(a method.Start, victim *host) (c vmsim.Caller) {
 	switch {
 	case d == nil || !a.SwitchesOff:
 		return c
 	case a.Ticket == "":
-		d.ordering(victim)
+		d.recordOrder(victim)
 	default:
-		c.Ordering = func() { d.ordering(victim) }
+		c.Ordering = func() { d.recordOrder(victim) }
 		c.AskPermit = func(answer func(bool)) { d.AskPermit(a.Ticket, answer) }
 	}
 	return c
 }
 
-// ordering records that an order to switch a host off goes out, and checks that it is for the present boot.
-func (d *fencedProcess) ordering(victim *host) {
-	w, f, known := d.h.w, d.h.w.fences, d.reported[victim.id]
+// recordOrder records that an order to switch a host off goes out, and checks that it is for the present boot.
+func (d *fencedProcess) recordOrder(victim *host) {
+	w, f := d.h.w, d.h.w.fences
+	// known is this fenced's view of the victim. Its Instance is 0 if it knows of no process there.
+	known := d.reported[victim.id]
 	target := cluster.Member{Node: victim.id, Instance: known.Instance}
 	if d.dead || known.Instance == 0 {
 		return
@@ -48,11 +51,11 @@ func (d *fencedProcess) ordering(victim *host) {
 	w.count("orders")
 	d.h.note("%s sends an order to switch %s off", d.h.name, victim.name)
 	f.orders = append(f.orders, deed{d.Self(), target})
-	for _, o := range w.hosts {
-		_, together := d.memberSince[o.id]
+	for _, other := range w.hosts { // The processes in the same ring can know of the order.
+		_, together := d.memberSince[other.id]
 		witnesses := together && known.State == api.NodeVictim
-		if p := o.fenced; p != nil && witnesses {
-			p.witnessed = append(p.witnessed, deed{d.Self(), target})
+		if other.fenced != nil && witnesses {
+			other.fenced.witnessed = append(other.fenced.witnessed, deed{d.Self(), target})
 		}
 	}
 	for _, at := range f.attempts {
@@ -60,16 +63,22 @@ func (d *fencedProcess) ordering(victim *host) {
 			at.ordered = true
 		}
 	}
-	since, member := d.memberSince[victim.id]
-	if known.State != api.NodeVictim {
-		return
+	if known.State == api.NodeVictim {
+		d.checkBootOfOrder(victim, target)
 	}
+}
+
+// checkBootOfOrder reports a violation if an order against the process target hits a later boot of its host, which
+// has joined the ring less than bootGrace ago. In the first disksim.RuleGrace, fenced need not know of that yet.
+func (d *fencedProcess) checkBootOfOrder(victim *host, target cluster.Member) {
+	w := d.h.w
+	since, member := d.memberSince[victim.id]
 	if !member || !victim.runsBoot(d.memberBoot[victim.id]) {
 		return
 	}
 	back := w.sim.Now() - since
 	inGrace := back > disksim.RuleGrace && back < bootGrace
-	if victim.bootCount != f.bootOf[target] && inGrace {
+	if victim.bootCount != w.fences.bootOf[target] && inGrace {
 		w.violation("next boot", "%s sends an order for an earlier boot of %s, which has been back for %v",
 			d.h.name, victim.name, back)
 	}
@@ -85,13 +94,13 @@ func (d *fencedProcess) noteMembers(ev cluster.Membership) {
 	}
 }
 
-// checkRejoin is called when this fenced accepts the process back as a member again, although it was a victim and has
-// not restarted. That is a violation if its node uses DLM, or if an order or a report as off stands between the two
-// sides.
-func (d *fencedProcess) checkRejoin(back cluster.Member) {
-	w, f, name := d.h.w, d.h.w.fences, d.h.w.host(back.Node).name
+// checkRejoin is called when this fenced accepts a process as a member again, although that was a victim and has not
+// restarted. That is a violation if its node uses DLM, or if either side of the split has sent an order against the
+// other or has called it off.
+func (d *fencedProcess) checkRejoin(returning cluster.Member) {
+	w, f, name := d.h.w, d.h.w.fences, d.h.w.host(returning.Node).name
 	w.count("rejoins")
-	if w.host(back.Node).usesDLM {
+	if w.host(returning.Node).usesDLM {
 		w.violation("rejoin with DLM", "%s rejoins although it has locks from before the split", name)
 	}
 	isMember := func(x cluster.Member) bool {
@@ -108,10 +117,10 @@ func (d *fencedProcess) checkRejoin(back cluster.Member) {
 		stillRuns := by != nil && by.Self() == x.by
 		present := stillRuns && inRing
 		known := present || slices.Contains(d.witnessed, x)
-		if x.to == back && known {
+		if x.to == returning && known {
 			return true
 		}
-		return x.by == back && isMember(x.to)
+		return x.by == returning && isMember(x.to)
 	}
 	for _, x := range f.orders {
 		if counts(x) {

@@ -12,8 +12,12 @@ import (
 // This file checks the placement rules between services: the number of instances of a clone, the conditions in
 // "require", and the capacity of nodes. It judges by what really runs on each host, independently of rgmanager's
 // scheduler.
+//
+// Each instance of a clone is a service of its own here. The instances share a confName, which is the name in
+// cluster.conf, and each is tied to its instanceNode. Instances is above 0 if the clone limits their number. In all
+// loops, s is the service that is judged and o is another one.
 
-// touches reports whether anything of a service is on a host.
+// touches reports whether any resource of a service is not down on a host.
 func (s *service) touches(h *host) bool {
 	return h.poweredOn && slices.ContainsFunc(s.keys, func(key string) bool { return h.parts[key] != down })
 }
@@ -26,13 +30,14 @@ func (s *service) avoids(o *service) bool {
 // checkRelations checks a start against what else runs.
 func (ck *checker) checkRelations(h *host, s *service) {
 	if s.touches(h) {
-		return // it has its place already
+		return // Part of it is here already, so this start does not choose a place.
 	}
 	instances := 1
 	for _, o := range ck.w.services {
 		if o == s {
 			continue
 		}
+		// Nobody waits for o to give way if it is left to people, for example because it is frozen or could not stop.
 		avoided := o.avoids(s) && !o.leftToPeople
 		apart := s.avoids(o) || avoided
 		if apart && o.touches(h) {
@@ -51,20 +56,21 @@ func (ck *checker) checkRelations(h *host, s *service) {
 	}
 }
 
-// hasRoom reports whether a service fits on a host beside those that are there.
+// hasRoom reports whether a host has the capacity for a service, beside the others for which there returns true.
 func (ck *checker) hasRoom(h *host, s *service, there func(*service) bool) bool {
-	of := func(all []resource.Amount, name string) int64 {
+	amountOf := func(all []resource.Amount, name string) int64 {
 		if i := slices.IndexFunc(all, func(a resource.Amount) bool { return a.Name == name }); i >= 0 {
 			return all[i].Count
 		}
 		return 0
 	}
 	for _, use := range s.Uses {
-		capacity, _ := resource.ParseAmounts(ck.w.conf().NodeByID(int(h.id)).Capacity) // the validator reports that
-		left := of(capacity, use.Name)
+		// A malformed capacity is an error of cluster.conf, which its validator reports.
+		capacity, _ := resource.ParseAmounts(ck.w.conf().NodeByID(int(h.id)).Capacity)
+		left := amountOf(capacity, use.Name)
 		for _, o := range ck.w.services {
 			if o != s && there(o) {
-				left -= of(o.Uses, use.Name)
+				left -= amountOf(o.Uses, use.Name)
 			}
 		}
 		if use.Count > left {
@@ -77,11 +83,13 @@ func (ck *checker) hasRoom(h *host, s *service, there func(*service) bool) bool 
 // holds reports whether a condition is true on a host.
 func (ck *checker) holds(c resource.Condition, h *host) bool {
 	if c.Service != "" {
-		return c.Not != slices.ContainsFunc(ck.w.services, func(o *service) bool {
+		runsHere := slices.ContainsFunc(ck.w.services, func(o *service) bool {
 			here := o.node == h.id || o.clients.servedOn == h.id
 			return o.confName == c.Service && here
 		})
+		return runsHere != c.Not
 	}
+	// The condition is about an attribute of the node.
 	return c.Holds(func(name string) (string, bool) {
 		if name == resource.NodeNameAttribute {
 			return h.name, true
@@ -97,7 +105,8 @@ func (ck *checker) holds(c resource.Condition, h *host) bool {
 	})
 }
 
-// fits reports whether the relations of a stopped service let it start on a host. A failed service may be anywhere.
+// fits reports whether the relations of a stopped service let it start on a host. A failed service may have left
+// resources on any host, so it counts as being on all of them.
 func (ck *checker) fits(st *executor.Status, s *service, h *host) bool {
 	failed := func(o *service) bool { return stateOf(st, o.name) == api.ServiceFailed }
 	instances := 0
@@ -132,7 +141,8 @@ func (ck *checker) fits(st *executor.Status, s *service, h *host) bool {
 		if o.node == h.id || failed(o) {
 			return true
 		}
-		// A successor gives way to all but the instances of clones.
+		// The successor of o is the node that stands by to take it over. The room that it keeps for o holds back only
+		// the instances of clones.
 		return s.instanceNode != 0 && slices.ContainsFunc(st.Services, func(x api.Service) bool {
 			return x.Name == o.name && x.Successor == h.name
 		})
@@ -146,6 +156,7 @@ func (ck *checker) checkRequired(st *executor.Status, s *service) {
 		return
 	}
 	for _, c := range s.Require {
+		// A condition on a failed service is not judged, because that service may be anywhere.
 		if !ck.holds(c, h) && stateOf(st, c.Service) != api.ServiceFailed {
 			ck.w.violation("required", "%s runs on %s without %s", s.name, h.name, c)
 		}

@@ -14,8 +14,9 @@ import (
 	"github.com/haobox/haobox/internal/sim/disksim"
 )
 
-// Report sums up many runs.
+// Report sums up many runs of the simulation. Each run follows from a seed, and the same seed repeats it.
 type Report struct {
+	// Seeds is the number of runs.
 	Seeds      int           `json:"seeds"`
 	Hours      float64       `json:"hours"` // of all runs together
 	Faults     int           `json:"faults"`
@@ -54,8 +55,8 @@ type Violation struct {
 	Text string `json:"text"`
 }
 
-// Add adds a run that was not stopped. Add runs in the order of their seeds for
-// equal reports.
+// Add adds a run, which must not have been stopped early (Result.Stopped). The caller adds runs in the order of their
+// seeds, so that the same runs always give the same report.
 func (r *Report) Add(x *Result) {
 	if x.Failure != "" {
 		r.Failures = append(r.Failures, Violation{x.Seed, x.Failure})
@@ -159,6 +160,7 @@ func (r *Report) Text(w io.Writer) error {
 	return b.Flush()
 }
 
+// span returns a number of hours in the largest unit of which it has at least two.
 func span(hours float64) string {
 	switch {
 	case hours >= 2*24*365:
@@ -192,83 +194,139 @@ func (r *Result) Timeline(w io.Writer) error {
 	return b.Flush()
 }
 
+// These are the measures of a chart, in pixels.
+const (
+	chartLeft       = 140 // The names of the nodes are to the left of the lanes.
+	chartWidth      = 1200
+	chartRowHeight  = 16
+	chartLaneGap    = 6
+	legendRowHeight = 14
+	legendItemWidth = 150
+)
+
+// legendColumns is how many services one row of the legend names.
+const legendColumns = 8
+
+// svgChart draws one run. Time goes from left to right.
+type svgChart struct {
+	out   *bufio.Writer
+	run   *Result
+	names map[cluster.NodeID]string
+	// nodes are in the order of their lanes, and services in that of their rows within a lane.
+	nodes    []cluster.NodeID
+	services []string
+	// top is where the first lane begins, below the title and the legend.
+	top, laneHeight, height int
+}
+
 // SVG draws a traced run: a lane for each node, in it a row for each service
 // that ran there, and behind them when the node was off or frozen. names are
 // those of the nodes.
 func (r *Result) SVG(w io.Writer, names map[cluster.NodeID]string) error {
-	const left, width, row, legend, legendRow = 140, 1200, 16, 8, 14
-	b := bufio.NewWriter(w)
-	var services []string
+	const headerHeight, lanePadding, axisHeight = 60, 14, 40
+	c := svgChart{out: bufio.NewWriter(w), run: r, names: names, nodes: slices.Sorted(maps.Keys(names))}
 	for _, s := range r.Services {
-		services = append(services, s.Name)
+		c.services = append(c.services, s.Name)
 	}
-	top := 60 + (len(services)-1)/legend*legendRow
-	lane := row*len(services) + 14
-	ids := slices.Sorted(maps.Keys(names))
-	height := top + lane*len(ids) + 40
-	at := func(d time.Duration) float64 { return left + width*d.Seconds()/max(r.Length, time.Second).Seconds() }
-	fmt.Fprintf(b, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" font-family=\"sans-serif\" "+
-		"font-size=\"11\">\n", left+width+20, height)
-	fmt.Fprintf(b, "<rect width=\"100%%\" height=\"100%%\" fill=\"#ffffff\"/>\n"+
-		"<text x=\"10\" y=\"20\" font-size=\"15\">seed %d, %v, %d faults</text>\n", r.Seed, r.Length, r.Faults)
-	for i, s := range services {
-		dx, dy := left+i%legend*150, 28+i/legend*legendRow
-		fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"10\" height=\"10\" fill=\"%s\"/>"+
-			"<text x=\"%d\" y=\"%d\">%s</text>\n", dx, dy, color(i), dx+14, dy+9, html.EscapeString(s))
-	}
-	for i, id := range ids {
-		y := top + i*lane
-		fmt.Fprintf(b, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\" fill=\"#f2f4f7\"/>\n"+
-			"<text x=\"10\" y=\"%d\" font-size=\"13\">%s</text>\n",
-			left, y, width, lane-6, y+lane/2, html.EscapeString(names[id]))
-	}
-	draw := func(background bool) {
-		for _, s := range r.Spans {
-			i := slices.Index(ids, s.Node)
-			k := slices.Index(services, s.What)
-			isNodeState := k < 0 // "off" or "frozen"
-			if i < 0 || isNodeState != background {
-				continue
-			}
-			y, h, fill := top+i*lane, lane-6, "#444b57"
-			switch {
-			case k >= 0:
-				y, h, fill = y+4+k*row, row-3, color(k)
-			case s.What == "frozen":
-				fill = "#9fc5f8"
-			}
-			fmt.Fprintf(b, "<rect x=\"%.1f\" y=\"%d\" width=\"%.1f\" height=\"%d\" fill=\"%s\">"+
-				"<title>%s on %s, %v to %v</title></rect>\n",
-				at(s.From), y, max(at(s.To)-at(s.From), 0.5), h, fill, html.EscapeString(s.What),
-				html.EscapeString(names[s.Node]),
-				s.From.Round(time.Millisecond), s.To.Round(time.Millisecond))
-		}
-	}
+	extraLegendRows := (len(c.services) - 1) / legendColumns
+	c.top = headerHeight + extraLegendRows*legendRowHeight
+	c.laneHeight = chartRowHeight*len(c.services) + lanePadding
+	c.height = c.top + c.laneHeight*len(c.nodes) + axisHeight
+
+	c.drawHeader()
+	c.drawLanes()
 	const nodeStates, serviceBars = true, false
-	draw(nodeStates) // These come first, so that the services are drawn over them.
-	draw(serviceBars)
-	for _, l := range r.Lines {
+	c.drawSpans(nodeStates) // These come first, so that the services are drawn over them.
+	c.drawSpans(serviceBars)
+	c.drawFaults()
+	c.drawAxis()
+	fmt.Fprintln(c.out, "</svg>")
+	return c.out.Flush()
+}
+
+// x returns the horizontal position of a moment of the run.
+func (c svgChart) x(d time.Duration) float64 {
+	return chartLeft + chartWidth*d.Seconds()/max(c.run.Length, time.Second).Seconds()
+}
+
+func (c svgChart) laneTop(lane int) int { return c.top + lane*c.laneHeight }
+
+// drawHeader opens the document, and draws the title and the legend.
+func (c svgChart) drawHeader() {
+	fmt.Fprintf(c.out, "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" "+
+		"font-family=\"sans-serif\" font-size=\"11\">\n", chartLeft+chartWidth+20, c.height)
+	fmt.Fprintf(c.out, "<rect width=\"100%%\" height=\"100%%\" fill=\"#ffffff\"/>\n"+
+		"<text x=\"10\" y=\"20\" font-size=\"15\">seed %d, %v, %d faults</text>\n",
+		c.run.Seed, c.run.Length, c.run.Faults)
+	for i, s := range c.services {
+		column, row := i%legendColumns, i/legendColumns
+		x, y := chartLeft+column*legendItemWidth, 28+row*legendRowHeight
+		fmt.Fprintf(c.out, "<rect x=\"%d\" y=\"%d\" width=\"10\" height=\"10\" fill=\"%s\"/>"+
+			"<text x=\"%d\" y=\"%d\">%s</text>\n", x, y, color(i), x+14, y+9, html.EscapeString(s))
+	}
+}
+
+func (c svgChart) drawLanes() {
+	for lane, id := range c.nodes {
+		y := c.laneTop(lane)
+		fmt.Fprintf(c.out, "<rect x=\"%d\" y=\"%d\" width=\"%d\" height=\"%d\" fill=\"#f2f4f7\"/>\n"+
+			"<text x=\"10\" y=\"%d\" font-size=\"13\">%s</text>\n",
+			chartLeft, y, chartWidth, c.laneHeight-chartLaneGap, y+c.laneHeight/2, html.EscapeString(c.names[id]))
+	}
+}
+
+// drawSpans draws either the times in which nodes were off or frozen, or those in which services ran.
+func (c svgChart) drawSpans(nodeStates bool) {
+	const minWidth = 0.5 // The shortest span must still be visible.
+	for _, s := range c.run.Spans {
+		lane := slices.Index(c.nodes, s.Node)
+		row := slices.Index(c.services, s.What)
+		isNodeState := row < 0 // "off" or "frozen"
+		if lane < 0 || isNodeState != nodeStates {
+			continue
+		}
+		y, height, fill := c.laneTop(lane), c.laneHeight-chartLaneGap, "#444b57"
+		switch {
+		case !isNodeState:
+			y, height, fill = y+4+row*chartRowHeight, chartRowHeight-3, color(row)
+		case s.What == "frozen":
+			fill = "#9fc5f8"
+		}
+		fmt.Fprintf(c.out, "<rect x=\"%.1f\" y=\"%d\" width=\"%.1f\" height=\"%d\" fill=\"%s\">"+
+			"<title>%s on %s, %v to %v</title></rect>\n",
+			c.x(s.From), y, max(c.x(s.To)-c.x(s.From), minWidth), height, fill,
+			html.EscapeString(s.What), html.EscapeString(c.names[s.Node]),
+			s.From.Round(time.Millisecond), s.To.Round(time.Millisecond))
+	}
+}
+
+// drawFaults draws a dot for each fault and violation, on the lane of its node or else above all lanes.
+func (c svgChart) drawFaults() {
+	for _, l := range c.run.Lines {
 		if !l.Fault {
 			continue
 		}
-		y := top - 8
-		if i := slices.Index(ids, l.Node); i >= 0 {
-			y = top + i*lane - 1
+		y := c.top - 8
+		lane := slices.Index(c.nodes, l.Node)
+		if lane >= 0 {
+			y = c.laneTop(lane) - 1
 		}
 		fill := "#c0392b"
 		if strings.HasPrefix(l.Text, "VIOLATION") {
 			fill = "#ff00ff"
 		}
-		fmt.Fprintf(b, "<circle cx=\"%.1f\" cy=\"%d\" r=\"3\" fill=\"%s\"><title>%v %s</title></circle>\n",
-			at(l.At), y, fill, l.At.Round(time.Millisecond), html.EscapeString(l.Text))
+		fmt.Fprintf(c.out, "<circle cx=\"%.1f\" cy=\"%d\" r=\"3\" fill=\"%s\"><title>%v %s</title></circle>\n",
+			c.x(l.At), y, fill, l.At.Round(time.Millisecond), html.EscapeString(l.Text))
 	}
-	for i := range 11 {
-		d := r.Length * time.Duration(i) / 10
-		fmt.Fprintf(b, "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\" fill=\"#555\">%v</text>\n",
-			at(d), height-16, d.Round(time.Second))
+}
+
+func (c svgChart) drawAxis() {
+	const intervals = 10
+	for i := range intervals + 1 {
+		d := c.run.Length * time.Duration(i) / intervals
+		fmt.Fprintf(c.out, "<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\" fill=\"#555\">%v</text>\n",
+			c.x(d), c.height-16, d.Round(time.Second))
 	}
-	fmt.Fprintln(b, "</svg>")
-	return b.Flush()
 }
 
 func color(i int) string {

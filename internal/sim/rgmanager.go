@@ -17,6 +17,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+// This file runs the real rgmanager on a simulated host, and simulates its resource agents. A "part" is one resource
+// of a service on a host. h.parts has its condition (down, partly, up or broken) under the key "service/resource".
+// w.meter is set only if a test counts what the daemons do. rgmanager then gets the regular Ticks of a real node,
+// which other runs leave out to save time.
+
 // rgmanagerProcess is a simulated process of rgmanager, and implements its World.
 type rgmanagerProcess struct {
 	*rgmanager.Daemon
@@ -37,10 +42,11 @@ type rgmanagerProcess struct {
 	unsaved []state.Setting
 }
 
-// startRgmanager starts rgmanager, if the host is still in the boot that life counts.
-func (h *host) startRgmanager(life int) {
+// startRgmanager starts rgmanager, unless the host has rebooted since h.bootCount was boot. On a frozen host, the
+// start waits for the thaw.
+func (h *host) startRgmanager(boot int) {
 	h.run(func() {
-		if h.bootCount != life || !h.hasEngine() {
+		if h.bootCount != boot || !h.hasEngine() {
 			return
 		}
 		if h.rgmanager != nil || len(h.w.services) == 0 {
@@ -72,16 +78,16 @@ func (h *host) startRgmanager(life int) {
 			p.end() // The engine has refused it. The checks at the end report a host that stays without rgmanager.
 			return
 		}
-		if h.w.fences == nil {
+		if h.w.fences == nil { // The run has no fenced, so the simulation says what that would say.
 			p.UpdateFenceNode(api.FenceNode{ID: h.id, State: api.NodeMember})
 		}
 		h.checkReset()
-		if h.lacks != nil {
+		if h.lacks != nil { // The host lacks something that a service needs.
 			h.checkReadiness()
 		}
 		h.After(time.Millisecond, h.fenced.notifyRgmanager) // It does nothing if h.fenced is nil.
 		for _, o := range h.w.hosts {
-			if o.offNow {
+			if o.offNow { // The stand-in for fenced has fenced that host, and the new process has not heard of it.
 				p.Step(executor.NodeSafe{Node: o.id, Ring: o.offRing})
 			}
 		}
@@ -160,17 +166,17 @@ func (p *rgmanagerProcess) Stepped() {
 		return
 	}
 	p.wake++
-	n := p.wake
-	sick := p.h.w.cfg.hasDefects()
+	timer := p.wake
+	mayBeBroken := p.h.w.cfg.hasDefects()
 	for _, c := range p.h.parts {
-		sick = sick || c == broken
+		mayBeBroken = mayBeBroken || c == broken
 	}
 	for _, till := range p.h.shortageUntil {
-		sick = sick || p.h.w.sim.Now() < till
+		mayBeBroken = mayBeBroken || p.h.w.sim.Now() < till
 	}
-	if at, any := p.Core().Wake(sick); any {
+	if at, ok := p.Core().Wake(mayBeBroken); ok { // The core has just made a step, so it is not nil.
 		p.After(max(at.Sub(p.Now()), 10*time.Millisecond), func() {
-			if p.wake == n {
+			if p.wake == timer {
 				p.Step(executor.Tick{})
 			}
 		})
@@ -213,12 +219,12 @@ func (p *rgmanagerProcess) Do(a executor.Action) {
 	}
 }
 
-// End ends the process. It is started again.
+// End ends the process, whatever its exit status is, and starts a new one a few seconds later.
 func (p *rgmanagerProcess) End(int) {
-	h, life := p.h, p.h.bootCount
+	h, boot := p.h, p.h.bootCount
 	p.end()
 	_ = p.engine.Close() // The simulated engine never fails to close.
-	h.w.sim.After(h.w.between(time.Second, 5*time.Second), func() { h.startRgmanager(life) })
+	h.w.sim.After(h.w.between(time.Second, 5*time.Second), func() { h.startRgmanager(boot) })
 }
 
 // These say whether an agent could find out anything (executor.AgentEnded.Unknown).
@@ -235,6 +241,7 @@ func (p *rgmanagerProcess) Agent(a executor.RunAgent) rgmanager.Agent {
 	return func(ended func(executor.AgentEnded)) (kill func()) {
 		over := false
 		p.runningAgents++
+		// Both the action and a kill call end. The timer that fires first wins, so a killed action may have no effect.
 		end := func(d time.Duration, how func() int, unknown bool) {
 			p.After(d, func() {
 				if !over {
@@ -272,6 +279,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 	now := w.sim.Now()
 	d := w.between(20*time.Millisecond, 1500*time.Millisecond)
 	exit := 0
+	// During a shortage, an agent finds nothing and does nothing. The key "" stands for all resources of the host.
 	if now < max(h.shortageUntil[""], h.shortageUntil[key]) {
 		if a.Call.Action == "start" {
 			w.check.checkStart(p, s)
@@ -281,7 +289,7 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 	}
 	// flaw is the injected defect that this action meets, if there is one.
 	flaw := h.beginAction(a)
-	starts := a.Call.Action == "start" || a.Call.Action == "recover" // in place, after a check that failed
+	starts := a.Call.Action == "start" || a.Call.Action == "recover" // recover starts in place, after a failed check.
 	switch a.Call.Action {
 	case "start", "recover":
 		w.check.checkStart(p, s)
@@ -301,11 +309,11 @@ func (p *rgmanagerProcess) agent(a executor.RunAgent, end func(d time.Duration, 
 	case "stop":
 		d = w.between(20*time.Millisecond, time.Second)
 		if h.parts[key] != down && now < h.stopFailsUntil[a.Service] {
-			exit, s.leftToPeople = 1, true
+			exit, s.leftToPeople = 1, true // After a failed stop, the checks do not expect the service to run.
 		}
 	case "status":
 		d = w.upTo(30 * time.Millisecond)
-		if h.parts[key] != up && !h.leftovers[key] {
+		if h.parts[key] != up && !h.leftovers[key] { // A leftover still runs, although its stop has returned 0.
 			exit = resource.ExitNotRunning
 		}
 	}

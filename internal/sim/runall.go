@@ -10,14 +10,16 @@ import (
 	"sync/atomic"
 )
 
-// RunAll runs all seeds, on all processors, and adds their results up in order. It calls
-// progress with the number of runs that were added. When ctx ends, the runs end, and their
-// results are left out. It also returns the result of the last run, or nil.
+// RunAll runs all seeds, on all processors, and adds their results up in the order of the seeds. It calls progress
+// with the number of runs that were added. When ctx ends, the runs under way are stopped and left out. The second
+// result is that of the last run before any such gap, or nil.
 func (s Seeds) RunAll(ctx context.Context, progress func(done uint64)) (*Report, *Result) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // runs make much garbage and keep little
+	const gcPercent = 800 // Runs make much garbage and keep little, so collecting less often is cheap.
+	oldGCPercent := debug.SetGCPercent(gcPercent)
+	defer debug.SetGCPercent(oldGCPercent)
 	var ended atomic.Bool
 	defer context.AfterFunc(ctx, func() { ended.Store(true) })()
-	s.Stop = ended.Load
+	s.Stop = ended.Load // Each run polls this at every step.
 	type run struct {
 		i uint64
 		*Result
@@ -53,9 +55,10 @@ func (s Seeds) RunAll(ctx context.Context, progress func(done uint64)) (*Report,
 			progress(done)
 		}
 	}
-	for _, i := range slices.Sorted(maps.Keys(early)) { // after one that was stopped
+	for _, i := range slices.Sorted(maps.Keys(early)) { // These have finished, but a predecessor was stopped.
 		report.Add(early[i])
 	}
+	// The report also says what the loss of each z/VM system, site and link does. Those runs use the first seed.
 	s.Seed = s.From
 	report.addLosses(s.Config)
 	return report, last

@@ -8,7 +8,7 @@ import (
 // ErrNothing means that a configuration has nothing to simulate.
 var ErrNothing = errors.New("nothing to simulate")
 
-// Check reports whether a configuration can be simulated.
+// Check returns why a configuration cannot be simulated, or nil.
 func (c Config) Check() error {
 	ids := map[int]bool{}
 	for _, n := range c.Conf.Nodes {
@@ -31,13 +31,13 @@ func (c Config) Check() error {
 	return nil
 }
 
-// Seeds are runs of one configuration.
+// Seeds describes Count runs of one configuration, with consecutive random seeds that begin at From.
 type Seeds struct {
 	Config
 	From, Count uint64
 }
 
-// Run runs one of them, counted from 0.
+// Run simulates run number i, counted from 0.
 func (s Seeds) Run(i uint64) *Result {
 	cfg := s.Config
 	cfg.Seed = s.From + i

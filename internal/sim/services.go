@@ -22,12 +22,12 @@ type service struct {
 	confName     string         // its name in cluster.conf
 	instanceNode cluster.NodeID // the node of an instance of a clone, or 0
 	parts        []string       // resources with a start action
-	keys         []string       // theirs in host.parts
-	checked      []string       // those of them with a status action
+	keys         []string       // the keys of those parts in host.parts, "SERVICE/PART"
+	checked      []string       // the parts that have a status action
 	domain       *resource.Domain
 	autostart    bool
-	exclusive    int                     // 0 for not
-	mayRunOn     map[cluster.NodeID]bool // where it may run, as far as anybody can know
+	exclusive    int                     // 0 if it is not exclusive; a smaller number is stronger
+	mayRunOn     map[cluster.NodeID]bool // the nodes that have started it, and are not known to have stopped it
 
 	members      []string      // the resources that can have a defect
 	vital        []string      // the keys of the resources that its clients need
@@ -40,8 +40,8 @@ type service struct {
 	clients      clients
 
 	node       cluster.NodeID // where it runs wholly, 0 for nowhere
-	last       cluster.NodeID
-	since      time.Duration // of the present state
+	last       cluster.NodeID // where it last ran wholly
+	since      time.Duration  // when node last changed
 	everRan    bool
 	firstRanAt time.Duration
 	stats      ServiceStats
@@ -60,8 +60,8 @@ type service struct {
 type condition uint8
 
 const (
-	down condition = iota
-	partly
+	down   condition = iota
+	partly           // neither fully started nor fully stopped
 	up
 	broken // runs, but a check fails
 )
@@ -93,6 +93,7 @@ func (w *world) loadServices(c *config.Config) {
 	}
 }
 
+// loadService adds one service. If an earlier configuration had it, it is updated, and keeps its state.
 func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *service {
 	s := w.service(name)
 	if s == nil {
@@ -193,7 +194,7 @@ func (ck *checker) checkStart(p *rgmanagerProcess, s *service) {
 		}
 		o := ck.w.host(id)
 		if o.wronglyAckedBoot == o.bootCount {
-			continue // a person was wrong
+			continue // A person has wrongly confirmed that this host is off, so the cluster is not to blame.
 		}
 		for _, part := range s.parts {
 			if o.poweredOn && o.parts[s.name+"/"+part] != down {
@@ -216,6 +217,7 @@ func (ck *checker) checkStart(p *rgmanagerProcess, s *service) {
 }
 
 // checkNotCutOff checks that a host which starts a service has not been left out of a newer ring with quorum.
+// A ring is one membership of the engine.
 func (ck *checker) checkNotCutOff(h *host, s *service) {
 	mine, ok := ck.w.ringOf(h)
 	if !ok || ck.w.cfg.Conf.Cman.TwoNode { // With two_node, both sides of a split go on.
@@ -247,7 +249,7 @@ func (ck *checker) checkRecovered() {
 			ck.w.violation("quorum disk", "%v after the faults ended %s", ck.w.cfg.Settle, why)
 		}
 	}
-	var st *executor.Status
+	var st *executor.Status // This is the status of the first working host. All others must agree with it.
 	for _, h := range ck.w.hosts {
 		switch {
 		case !h.poweredOn || !h.hasWorkingRgmanager():
@@ -327,7 +329,7 @@ func (ck *checker) eligible(st *executor.Status, s *service, h *host) bool {
 	})
 }
 
-// observe follows which services run.
+// observe updates where each service runs, and its statistics. It is called after each change of a part.
 func (w *world) observe() {
 	now := w.elapsed()
 	for _, s := range w.services {
@@ -372,6 +374,7 @@ func (s *service) runsWhollyOn(h *host) bool {
 			continue
 		}
 		// A <service> runs nothing itself. It stays stopped when its resources are repaired after a demotion.
+		// The first part is the top of the tree, and members never includes a <service>.
 		isContainer := i == 0 && len(s.members) > 0 && s.members[0] != s.parts[0]
 		if !isContainer {
 			return false
@@ -380,6 +383,7 @@ func (s *service) runsWhollyOn(h *host) bool {
 	return len(s.parts) > 0
 }
 
+// accountTime books the time since the last change of a service as uptime, or as an outage.
 func (w *world) accountTime(s *service, now time.Duration) {
 	if !s.everRan {
 		return

@@ -13,7 +13,8 @@ import (
 // missedHeartbeats is how long after a fault fenced finds a heartbeat overdue, at the earliest.
 const missedHeartbeats = 2 * fenced.HeartbeatPoll
 
-// seesHeartbeats reports whether the fence daemons of a run notice silence. A scenario file has no knet.
+// seesHeartbeats reports whether the fence daemons of a run notice silence. In a Story, which is a short run with many
+// random faults, they do not.
 func (w *world) seesHeartbeats() bool { return w.cfg.Fencing && w.story == nil }
 
 // noticeSilence is called when nodes may have stopped hearing each other. Single heartbeats are not simulated.
@@ -30,9 +31,11 @@ func (w *world) noticeSilence() {
 	}
 }
 
-// reportSilenceIn reports the members of the ring that this node does not hear, after a time and then again and again.
+// reportSilenceIn waits, and then tells fenced of the members of the ring that this node does not hear. It repeats
+// that while there are any. Each call of noticeSilence begins a new series and raises d.silences, which ends the older
+// ones.
 func (d *fencedProcess) reportSilenceIn(wait time.Duration) {
-	w, silence := d.h.w, d.silences
+	w, series := d.h.w, d.silences
 	d.After(wait, func() {
 		_, members := w.sim.Ring(d.h.id)
 		silent := false
@@ -42,7 +45,7 @@ func (d *fencedProcess) reportSilenceIn(wait time.Duration) {
 				d.Vote(fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: missedHeartbeats})
 			}
 		}
-		if silent && silence == d.silences {
+		if silent && series == d.silences {
 			d.reportSilenceIn(fenced.SilenceRepeat)
 		}
 	})

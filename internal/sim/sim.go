@@ -1,8 +1,7 @@
-// Package sim runs a whole cluster in virtual time: rgmanager, fenced and qdiskd
-// as they ship, the methods of the very cluster.conf and the z/VM fence agents, on a
-// simulated engine (clustersim), z/VM (vmsim), quorum disk (disksim) and simulated
-// resource agents. Faults come at random from a seed, and what must never happen is
-// watched at every step. Equal seeds give equal runs, on every machine.
+// Package sim runs a whole cluster in virtual time: the real code of rgmanager, fenced, qdiskd and the z/VM fence
+// agents, with the fence methods of a given cluster.conf. The engine (clustersim), z/VM (vmsim), the quorum disk
+// (disksim) and the resource agents are simulated. Faults come at random from a seed, and the safety rules are checked
+// at every step. Equal seeds give equal runs, on every machine.
 //
 // "haobox config simulate" runs the services of somebody's cluster.conf through months:
 //
@@ -14,7 +13,9 @@
 //	result := sim.StoryOf(7).Run(false)
 //
 // The world holds the true state of all machines. The checker compares what the daemons do with that state, and
-// records each broken rule as a violation. The engine is the stand-in for corosync.
+// records each broken rule as a violation. The engine is the stand-in for corosync. A core is the state machine of a
+// daemon, which does no I/O. A fault passes by itself or is repaired at the end, while a Defect is a lasting flaw of
+// one resource, with which the cluster has to live.
 //
 // What it leaves out: real resource agents, the content of services, and, unless
 // Config.Fencing is set, fenced.
@@ -59,30 +60,29 @@ type Config struct {
 	// Together adds pauses of several nodes at the same time, while the network
 	// splits or others fail.
 	Together bool
-	// Shortages is how many of a hundred faults are these: for a while a node has
-	// no descriptors, processes or memory left, or somebody who knows about a
-	// resource is silent. No agent finds or does anything then.
+	// Shortages is the percentage of faults in which agents can neither check nor change anything for a while. The
+	// node has no descriptors, processes or memory left, or whoever knows about a resource does not answer.
 	Shortages int
 	// Fencing runs the code of fenced, its methods and the z/VM agents; if not,
 	// a machine is fenced after a random time, by any quorate part that does not
 	// see it. See Assumptions.
 	Fencing bool
-	// Events is how many of a hundred faults z/VM reports to fenced, truly or not
-	// (eventFaults). With 0 it reports nothing. It needs Fencing.
+	// Events is the percentage of faults that z/VM reports to fenced, rightly or wrongly (eventFaults). With 0 it
+	// reports nothing. It needs Fencing.
 	Events int
 	// Unsubscribed lets those faults happen, but z/VM sends no events, as with the usual authority of a fence user.
 	Unsubscribed bool
-	// HandOvers is how many of a hundred faults are these: fenced and rgmanager of a node
+	// HandOvers is the percentage of faults in which fenced and rgmanager of a node
 	// do not hear each other for a while, and fenced may be stopped meanwhile. It needs Fencing.
 	HandOvers int
-	// Blackouts is how many of a hundred faults are these: a person decides something, and
+	// Blackouts is the percentage of faults in which a person decides something, and
 	// all nodes may lose their power just then.
 	Blackouts int
 	// Defects begin with the faults, and end only after the services have been judged with them.
 	Defects []Defect
-	// RandomDefects is how many of a hundred faults are the beginning of a random Defect.
+	// RandomDefects is the percentage of faults that begin a random Defect.
 	RandomDefects int
-	// ByHand is how many of a hundred faults are these: a person freezes a service or begins maintenance mode, moves
+	// ByHand is the percentage of faults in which a person freezes a service or begins maintenance mode, moves
 	// the service without rgmanager, and hands it back.
 	ByHand int
 	// Releases gives each daemon that starts a random release, as in an update that goes
@@ -94,8 +94,8 @@ type Config struct {
 	Stop func() bool
 }
 
-// DefaultSettle is longer than the slowest repair: a boot (60 s), a fencing
-// that begins then, retries of services (RetryAfter), twice.
+// DefaultSettle is longer than twice the slowest repair, which is a boot (60 s), a fencing that begins then, and
+// the retries of the services.
 const DefaultSettle = 8 * time.Minute
 
 // Line is an entry of the timeline.
@@ -248,7 +248,8 @@ func Run(cfg Config) (r *Result) {
 	if cfg.Every <= 0 {
 		cfg.Every = 12 * time.Second
 	}
-	return newWorld(cfg, 0x72676d).runProtected((*world).play)
+	const stream = 0x72676d // It spells "rgm", but any constant would do.
+	return newWorld(cfg, stream).runProtected((*world).play)
 }
 
 // newWorld returns an empty world. stream is any constant; it gives each kind of run its own random numbers.
@@ -256,11 +257,12 @@ func Run(cfg Config) (r *Result) {
 // The world begins with an engine that has no nodes, because the timeline and recordPanic need a clock even before the
 // configuration is known. build replaces that engine.
 func newWorld(cfg Config, stream uint64) *world {
+	const clockStream = 0x636c6f636b73 // It spells "clocks".
 	w := &world{
 		cfg:         cfg,
 		sim:         clustersim.New(clustersim.Config{}),
 		rng:         rand.New(rand.NewPCG(cfg.Seed, stream)),
-		clockRNG:    rand.New(rand.NewPCG(cfg.Seed, 0x636c6f636b73)),
+		clockRNG:    rand.New(rand.NewPCG(cfg.Seed, clockStream)),
 		res:         &Result{Seed: cfg.Seed, Counts: map[string]int{}},
 		brokenRules: map[string]bool{},
 	}
@@ -331,8 +333,9 @@ func (w *world) build() {
 func (w *world) play() {
 	w.build()
 	if w.disk != nil {
+		// A quorum disk slows recovery down. Allow for several elections of its master, and for an engine that hangs
+		// until the watchdog expires.
 		w.cfg.Settle += diskSettle * w.cfg.Conf.Quorumd.MasterRecovery()
-		// an engine may hang that long, and then the watchdog expires
 		w.cfg.Settle += 2 * w.disk.Members[0].Setup.Watchdog
 	}
 	for _, h := range w.hosts {
@@ -341,7 +344,7 @@ func (w *world) play() {
 	if len(w.databases) > 0 {
 		w.nameFirstPrimaries()
 	}
-	start := 20 * time.Second
+	start := 20 * time.Second // The cluster forms before the first fault.
 	end := start + w.cfg.Faults
 	w.sim.At(start, func() {
 		for _, d := range w.cfg.Defects {
@@ -350,13 +353,15 @@ func (w *world) play() {
 		w.nextFault(end)
 	})
 	if w.cfg.hasDefects() {
-		w.check.watchStatus(0)
+		const firstRound = 0 // watchStatus schedules the later rounds itself.
+		w.check.watchStatus(firstRound)
 	}
 	w.run(end)
 	if w.res.Stopped {
 		w.closeRgmanagers()
 		return
 	}
+	// End the faults, let the cluster live with its defects for a while, mend those too, and judge the outcome.
 	w.repair()
 	w.endure()
 	w.settle()

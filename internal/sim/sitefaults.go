@@ -12,6 +12,9 @@ import (
 // This file has the faults of a cluster in two sites. Each one tests a promise: what "haobox status" has forecast for
 // that kind of event. The arbiter is the quorum disk or quorum device; ideally it is at a third place, outside both
 // sites. A loss is "seen" if the HMC and the other z/VM systems know of it.
+//
+// A story (siteStory) is one simulated run with many faults, and a trial is one fault with the check of its promise.
+// The link is the network between the sites. A host that is unplugged cannot be booted, not even by fencing.
 
 // arbiterLoss is the event in which sites cannot use the quorum disk or device. Status has no answer for it.
 const arbiterLoss whatif.Kind = "third place"
@@ -21,11 +24,14 @@ type siteFault struct {
 	name string
 	// weight is its share of all faults.
 	weight int
-	// kind is the event whose promise it tests. covers and seen are those of the trial.
-	kind   whatif.Kind
+	// kind is the event whose promise it tests.
+	kind whatif.Kind
+	// covers is how much of that promise must hold: all of it, only that the services run, or nothing but safety.
 	covers coverage
-	seen   bool
-	do     func(*siteStory, *host)
+	// seen says that the HMC and the other z/VM systems know of the loss, which some promises depend on.
+	seen bool
+	// do causes the fault at a host, or at its site.
+	do func(*siteStory, *host)
 }
 
 // siteFaults are the faults of the stories. Result.Counts has them by name.
@@ -51,7 +57,8 @@ var siteFaults = []siteFault{
 	{"disk back blank or old", 1, arbiterLoss, coversNothing, lossUnseen, replaceDisk},
 }
 
-// randomFault returns a fault that can happen now. A site that is alone has no link, and is seldom lost.
+// randomFault returns a fault that can happen now. If all members are in one site, there is no link to cut, and the
+// loss of that site is made rarer.
 func (s *siteStory) randomFault() siteFault {
 	members := s.members()
 	alone := !slices.ContainsFunc(members, func(h *host) bool { return h.site != members[0].site })
@@ -131,7 +138,7 @@ func freezeSite(s *siteStory, at *host) {
 	}
 }
 
-// blockFor blocks traffic for a time. What is blocked already stays so.
+// blockFor blocks kinds of traffic for a time. The kinds that are blocked already stay blocked after that time.
 func (s *site) blockFor(t traffic, d time.Duration) {
 	t &^= s.blocked
 	s.block(t)
@@ -162,15 +169,16 @@ func cutLink(_ *siteStory, h *host) { h.site.block(linkTraffic) }
 
 func cutRing(_ *siteStory, h *host) { h.site.block(ringTraffic) }
 
-// cutReplication fences nobody, so each primary stays where it is. If one has min_copies="2" and no standby in its
-// site, its commits must wait. The promise about the link is for the side that wins a split, and does not cover that.
+// cutReplication cuts only the traffic of the databases. That fences nobody, so each primary stays where it is. If one
+// has min_copies="2" and no standby in its site, its commits must wait. The promise about the link is for the side
+// that wins a split, and does not cover that.
 func cutReplication(s *siteStory, at *host) {
 	at.site.block(dataTraffic)
 	for _, h := range s.hosts {
 		for _, r := range h.replicas {
 			strictPrimary := r.promoted && r.db.needsStandby
 			if strictPrimary && len(r.followers()) == 0 {
-				s.unseen = true // No promise binds in this trial.
+				s.unseen = true // Status cannot know of this, so no promise binds. (It is not siteFault.seen.)
 			}
 		}
 	}
@@ -188,13 +196,14 @@ func flap(times int, longest time.Duration) func(*siteStory, *host) {
 	}
 }
 
-// promiseWithoutArbiter is what docs/how-to/fencing/two-data-centres.md says: a complete cluster does not need its
-// third place.
+// promiseWithoutArbiter returns the promise for arbiterLoss. It is what docs/how-to/fencing/two-data-centres.md says:
+// a complete cluster does not need its third place.
 func (s *siteStory) promiseWithoutArbiter() whatif.Answer {
 	a := whatif.Answer{Event: whatif.Event{Kind: arbiterLoss}, Subject: "the third place"}
 	for _, h := range s.members() {
 		a.Survivors = append(a.Survivors, h.name)
 	}
+	// If the quorum disk is on the same storage as the data, it is not at a third place, and nothing is promised.
 	diskBesideData := s.disk != nil && !s.cfg.Conf.RemoteDisk()
 	a.Survives = len(a.Survivors) == len(s.hosts) && !diskBesideData
 	if !a.Survives {

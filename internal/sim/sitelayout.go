@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// The places and kinds of the vote that decides between two sites.
+// These are the arbiters: a quorum disk or a quorum device, whose vote decides between the sites A and B. Site C is a
+// third place, and lms gives the vote to the last node that is left.
 const (
 	diskOutside   = `<quorumd label="q" site="C"/>`
 	diskUnplaced  = `<quorumd label="q"/>`
@@ -47,7 +48,7 @@ type siteLayout struct {
 	// sites has the site of each node, such as "ABA", and memory its capacity.
 	sites  string
 	memory []int
-	// unnamed leaves the attribute out, so that the z/VM systems stand for the sites.
+	// unnamed leaves the nodes' attribute "site" out, so that the z/VM systems stand for the sites.
 	unnamed bool
 	arbiter string
 	// second is the device of each node's second fence method: "disk", "hmc" or "".
@@ -55,7 +56,8 @@ type siteLayout struct {
 	services string
 }
 
-// randomLayout returns a cluster of 1+1, 2+1 or 2+2 nodes. Half have the disk that the guide advises.
+// randomLayout returns a cluster of 1+1, 2+1 or 2+2 nodes. Half have a quorum disk at a third site, as the guide
+// advises. A choice that is listed twice is drawn twice as often.
 func randomLayout(r *rand.Rand) siteLayout {
 	oneOf := func(all ...string) string { return all[r.IntN(len(all))] }
 	sites := []byte(oneOf("AB", "AB", "AAB", "AABB"))
@@ -92,7 +94,7 @@ func (l siteLayout) clusterConf() string {
 	}
 	quorum := l.arbiter
 	if l.unnamed {
-		quorum = strings.ToLower(quorum) // Such a site has the name of its z/VM system.
+		quorum = strings.ToLower(quorum) // Such a site is named after the address of its z/VM: "a" or "b".
 	}
 	if quorum == noArbiter && len(l.sites) == 2 {
 		quorum = `<cman two_node="1" expected_votes="1"/>`

@@ -12,7 +12,7 @@ type SiteLoss struct {
 	Site string `json:"site"`
 	// Link is true if only the link to the site was cut, and false if all its machines stopped without notice.
 	Link bool `json:"link"`
-	// Promise is what status had said about that.
+	// Promise is what "haobox status" had predicted for this loss.
 	Promise string `json:"promise"`
 	// Down names the services that clients could use before, and not in the end.
 	Down []string `json:"down"`
@@ -29,26 +29,31 @@ func (l SiteLoss) String() string {
 	return fmt.Sprintf("%s %s: %s", l.Site, how, outcome(l.Down, l.Seconds))
 }
 
-// LoseSites plays the loss of each named site, and of the link to each site, if there are several. The services are
-// first moved to that site, where they may be. An outcome that is worse than the promise of status is a violation. Of
-// cfg it reads what LoseSystems reads.
+// LoseSites simulates the loss of each named site, and of the link to each site. It does nothing if there is only one
+// site. The services are first moved to the site, as far as they may run there. An outcome that is worse than the
+// prediction of "haobox status" is a violation, and results has those of each run. LoseSites uses only Conf, Rules,
+// Seed, Stop and Trace of cfg.
 func LoseSites(cfg Config) (losses []SiteLoss, results []*Result) {
+	const lossStream = 0x6c6f7374 // Any constant will do. It gives these runs random numbers of their own.
+	// Any value of Events above 0 makes z/VM send events. These runs have no random faults.
 	cfg = Config{
 		Conf: cfg.Conf, Rules: cfg.Rules, Seed: cfg.Seed, Stop: cfg.Stop, Trace: cfg.Trace, Fencing: true, Events: 1,
 	}
 	sites := cfg.Conf.Sites()
 	for i, site := range sites {
 		for _, link := range []bool{false, true} {
-			playedAsSystem := !site.Named && !link // LoseSystems plays that.
+			// A site without a name is made of the hypervisors of its nodes, and LoseSystems plays their loss.
+			playedAsSystem := !site.Named && !link
 			if len(sites) == 1 || playedAsSystem {
 				continue
 			}
 			l := SiteLoss{Site: site.Name, Link: link}
-			r := newWorld(cfg, 0x6c6f7374).runProtected(func(w *world) { w.playSiteLoss(i, &l) })
+			r := newWorld(cfg, lossStream).runProtected(func(w *world) { w.playSiteLoss(i, &l) })
 			if r.Stopped {
 				return losses, results
 			}
-			if l.Down != nil {
+			clusterCameUp := l.Down != nil
+			if clusterCameUp {
 				losses = append(losses, l)
 			}
 			results = append(results, r)
@@ -57,7 +62,8 @@ func LoseSites(cfg Config) (losses []SiteLoss, results []*Result) {
 	return losses, results
 }
 
-// playSiteLoss fills in what comes of a loss at the site with an index, unless the cluster does not come up.
+// playSiteLoss plays the loss l at w.sites[index], and fills in its outcome. l.Down stays nil if the cluster does not
+// come up, and is otherwise not nil, even if it is empty.
 func (w *world) playSiteLoss(index int, l *SiteLoss) {
 	w.buildSites()
 	defer w.finish()
@@ -77,7 +83,7 @@ func (w *world) playSiteLoss(index int, l *SiteLoss) {
 	if !l.Link {
 		site.loseMachines(lossUnseen)
 	}
-	t.patience = promiseLimit
+	t.patience = promiseLimit // Wait that long even for the services that were not promised to come back.
 	t.awaitVerdict()
 	l.Promise, l.Down, l.Seconds = t.promise.Sentence(), append([]string{}, t.down...), t.outage.Seconds()
 }

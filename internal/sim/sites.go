@@ -19,7 +19,9 @@ import (
 type traffic uint8
 
 const (
+	// ringTraffic is that of corosync.
 	ringTraffic traffic = 1 << iota
+	// dataTraffic is the replication of databases.
 	dataTraffic
 	// fenceTraffic goes to z/VM and to other fence devices that stand beside their nodes.
 	fenceTraffic
@@ -31,6 +33,9 @@ const (
 	// linkTraffic is all that the link between two sites carries.
 	linkTraffic = ringTraffic | dataTraffic | fenceTraffic | voteTraffic
 )
+
+// trafficNames has the name of each kind of traffic, in the order of their bits.
+var trafficNames = []string{"corosync", "replication", "fence devices", "votes of other sites", "all votes"}
 
 // site is a data centre.
 type site struct {
@@ -50,20 +55,23 @@ type geography struct {
 	arbiterSite *site
 	// lostPath is what becomes of calls to a disk that is out of reach.
 	lostPath disksim.Path
-	// delay and fullTimeout are those of clustersim.Config.
+	// delay and fullTimeout go into clustersim.Config. delay is the latency of a message. fullTimeout says that no
+	// silent node is dropped before corosync's timeouts have expired.
 	delay       time.Duration
 	fullTimeout bool
 }
 
-// buildSites is build for a run with sites. A disk or device whose site is unknown is at a third place.
+// buildSites creates the hosts of a run, and puts them into their sites. A disk or device whose site is unknown is at
+// a third place.
 func (w *world) buildSites() {
 	c := w.cfg.Conf
-	w.spread, w.fullTimeout = true, true
+	w.spread = true // The guests of an SSI cluster run on different z/VM systems.
+	w.fullTimeout = true
 	if c.Qdevice != nil {
 		w.qnetd = &qnetd{w: w}
 	}
 	w.build()
-	w.qnetd.start()
+	w.qnetd.start() // It does nothing if qnetd is nil.
 	w.lostPath = pick(w, []disksim.Path{disksim.PathSevered, disksim.PathHangs})
 	for _, x := range c.Sites() {
 		s := &site{w: w, name: x.Name}
@@ -143,10 +151,10 @@ func (s *site) setBlocked(t traffic) {
 	if changed == 0 {
 		return
 	}
-	w.replicateData()
+	w.replicateData() // The databases commit once more while the old links are in force.
 	s.blocked = t
 	var names []string
-	for i, name := range []string{"corosync", "replication", "fence devices", "votes of other sites", "all votes"} {
+	for i, name := range trafficNames {
 		if s.blocks(1 << i) {
 			names = append(names, name)
 		}
@@ -189,12 +197,14 @@ func (w *world) partitionSites() {
 	w.sim.Heal()
 }
 
-// These say whether the HMC and the other members of an SSI cluster know that a site's machines are lost.
+// These say whether the HMC (the Hardware Management Console) and the other members of an SSI cluster know that a
+// site's machines are lost.
 const lossSeen, lossUnseen = true, false
 
 // loseMachines switches the nodes and the z/VM systems of the site off for good. seen is lossSeen or lossUnseen.
 func (s *site) loseMachines(seen bool) {
 	for _, h := range s.hosts {
+		// The host cannot boot, its z/VM system is gone, and the HMC may show the LPAR of that system as deactivated.
 		h.unplugged, h.systemLost, h.lparOff = true, true, seen
 		h.off("its site has no power")
 	}

@@ -16,7 +16,8 @@ import (
 //  2. Ask status what would happen after the loss of a node, a site or a link. The answer is the promise.
 //  3. Inject that fault, and compare the outcome with the promise (a trial).
 //
-// After the last round everything is repaired, and the cluster must recover.
+// After the last round everything is repaired, and the cluster must recover. A complication is a second problem that
+// comes on top of a fault. world.chance takes a percentage, and goesOn is false once a rule is broken.
 
 // siteStory is a story of a cluster in two sites, in which each fault is a trial of what status has promised.
 type siteStory struct {
@@ -41,14 +42,15 @@ func SiteStory(rules resource.Rules, seed uint64, trace bool) *Result {
 }
 
 func newSiteStory(rules resource.Rules, seed uint64, trace bool) *siteStory {
+	const randomStream = 0x73697465 // It spells "site". Any constant would do that no other kind of run uses.
 	w := newWorld(Config{Rules: rules, Seed: seed, Trace: trace, Fencing: true, Hasty: true, Settle: DefaultSettle},
-		0x73697465)
+		randomStream)
 	w.idleClients = true
 	if w.chance(25) {
 		w.cfg.Events = 1 // Any share above 0 makes z/VM send events. This story draws no such faults.
 	}
 	if w.chance(20) {
-		w.delay = w.between(2*time.Millisecond, 10*time.Millisecond) // A message takes that twice.
+		w.delay = w.between(2*time.Millisecond, 10*time.Millisecond) // The sites are far apart.
 	}
 	return &siteStory{world: w, layout: randomLayout(w.rng), ask: promiseOf}
 }
@@ -89,19 +91,20 @@ func (s *siteStory) begin() {
 		s.oldDisk = s.disk.Disk.Snapshot()
 	}
 	for _, x := range s.services {
-		if x.instanceNode == 0 && s.chance(35) {
+		if x.instanceNode == 0 && s.chance(35) { // An instance of a clone is tied to its node.
 			s.sendRequest(s.anyHost(), state.Relocate{Service: x.name, Node: s.anyHost().id})
 		}
 	}
 	if s.layout.services == rivalServices {
-		s.wait(noticeTime) // If the move pushes s2 out, that is not the doing of the first fault.
+		s.wait(noticeTime) // A move may displace the rival service. The first fault must not be blamed for that.
 	}
 	s.wait(s.upTo(20 * time.Second))
 }
 
 func (w *world) wait(d time.Duration) { w.run(w.elapsed() + d) }
 
-// within runs until done returns true or a rule is broken, and reports whether that was before the limit.
+// within runs until done returns true or a rule is broken. It returns false only if the limit comes first, so that the
+// caller does not report a timeout on top of the broken rule.
 func (w *world) within(limit time.Duration, done func() bool) bool {
 	for end := w.elapsed() + limit; w.elapsed() < end; {
 		w.wait(2 * lookEvery)
@@ -112,7 +115,7 @@ func (w *world) within(limit time.Duration, done func() bool) bool {
 	return false
 }
 
-// whole reports whether all nodes are members, and all runs that can run.
+// whole reports whether all nodes are members, and every service is running that can run.
 func (w *world) whole() bool {
 	if len(w.members()) != len(w.hosts) {
 		return false
@@ -146,11 +149,12 @@ func (s *siteStory) strike(f siteFault, h *host, extras []trouble) {
 		event, _ = facts.Cluster().SiteEvent(f.kind, h.site.name) // Each node has a site.
 	}
 	var t *trial
-	if f.kind == arbiterLoss {
+	if f.kind == arbiterLoss { // Status has no answer for the loss of the quorum disk or device.
 		t = s.beginTrial(s.promiseWithoutArbiter())
 	} else {
 		t = s.beginTrial(s.bindingAnswer(facts, event))
 	}
+	// covers says how much of the promise must hold: all of it, only that the services run, or nothing but safety.
 	t.covers, t.seen = f.covers, f.seen
 	s.count("fault: " + f.name)
 	h.note("FAULT at %s in site %s: %s", h.name, h.site.name, f.name)
@@ -203,7 +207,7 @@ func (s *siteStory) carryOn() bool {
 // bootBehindCut gives the sites that are cut off their power back.
 func (s *siteStory) bootBehindCut() {
 	for _, x := range s.sites {
-		if x.blocks(ringTraffic) && x.hosts[0].systemLost {
+		if x.blocks(ringTraffic) && x.hosts[0].systemLost { // A power loss hits all hosts of a site together.
 			s.count("boots behind the cut")
 			x.restorePower()
 			s.wait(s.upTo(40 * time.Second))

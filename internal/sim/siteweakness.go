@@ -12,12 +12,13 @@ import (
 
 // This file has the extra troubles of a story with two sites, in which a main fault tests a forecast (promise) of
 // "haobox status". A weakness begins before status is asked, so the promise must allow for it. A complication comes
-// after the promise, so only the safety rules are checked then. The "third place" is the quorum disk or device.
+// after the promise, so only the safety rules are checked then. The "third place", or "arbiter", is the quorum disk or
+// device.
 
 // noticeTime is how long status has to learn of a weakness. Ours: three cycles of tko for the quorum disk.
 const noticeTime = 15 * time.Second
 
-// trouble is something that goes wrong on a host beside the fault of a trial.
+// trouble is something that goes wrong on a host in addition to the main fault.
 type trouble struct {
 	name string
 	// do returns false if the cluster has nothing that it applies to, and the trouble then does not count. It may
@@ -57,6 +58,8 @@ var complications = []trouble{
 	{"damaged data or record", damageCopy},
 }
 
+// weaken applies a weakness to a random member, and gives status time to notice it. The caller has checked that there
+// is a member.
 func (s *siteStory) weaken(x trouble) {
 	h := s.anyMember()
 	h.note("WEAKNESS at %s: %s", h.name, x.name)
@@ -66,15 +69,17 @@ func (s *siteStory) weaken(x trouble) {
 	}
 }
 
+// complicate applies a complication to a random member, if the main fault has left one.
 func (s *siteStory) complicate(x trouble) {
 	if h := s.anyMember(); h != nil && x.do(s, h) {
 		h.note("COMPLICATION at %s: %s", h.name, x.name)
 		s.count("complication: " + x.name)
-		s.unseen = true
+		s.unseen = true // Status could not know of it, so the promise is not binding.
 	}
 }
 
-// crashService moves s1 to a node on which it ends soon after each start, and waits until it has left again.
+// crashService moves the service s1 to a node on which it fails to start, or ends soon after each start. It waits
+// until the service has left that node again.
 func crashService(s *siteStory, h *host) bool {
 	x := s.service("service:s1")
 	if x == nil || len(s.defects) > 0 {
@@ -99,10 +104,10 @@ func crashService(s *siteStory, h *host) bool {
 	return true
 }
 
-// lackSomething lets the starts of a service fail on a node whose check of readiness knows why.
+// lackSomething makes a host unable to start a service, and has its readiness check report that to rgmanager.
 func lackSomething(s *siteStory, h *host) bool {
 	x := s.anyService()
-	if x.instanceNode != 0 || x.touches(h) {
+	if x.instanceNode != 0 || x.touches(h) { // It is an instance of a clone, or is active on this host already.
 		return false
 	}
 	h.lacks = append(h.lacks, api.Shortfall{Service: x.name, Text: "its disk is read-only"})
@@ -126,7 +131,7 @@ func blockArbiter(s *siteStory, h *host) bool {
 	return s.layout.arbiter != noArbiter
 }
 
-// loseWatchdog restarts qdiskd with a watchdog that proves nothing.
+// loseWatchdog restarts qdiskd with a software watchdog, which does not prove that a silent node has been reset.
 func loseWatchdog(s *siteStory, h *host) bool {
 	if s.disk == nil {
 		return false
@@ -161,7 +166,8 @@ func stallNode(s *siteStory, h *host) bool {
 	return slices.ContainsFunc(h.replicas, func(r *replica) bool { return !r.promoted })
 }
 
-// changeStandby stalls the replication between the sites until about the time of the fault.
+// changeStandby stalls the replication between the sites until about the time of the fault, so that a database may be
+// changing its synchronous standby just then.
 func changeStandby(s *siteStory, h *host) bool {
 	if len(s.databases) > 0 {
 		h.site.blockFor(dataTraffic, noticeTime+s.upTo(noticeTime/2))
@@ -169,7 +175,8 @@ func changeStandby(s *siteStory, h *host) bool {
 	return len(s.databases) > 0
 }
 
-// breakAll lets the agents of all services on a host misbehave for a while.
+// breakAll lets the agents of all services on a host misbehave for a while. until is one of the host's maps that say,
+// by service, when a kind of misbehavior ends.
 func (s *siteStory) breakAll(until map[string]time.Duration) bool {
 	end := s.sim.Now() + s.noteFaultDuration(s.upTo(90*time.Second))
 	for _, x := range s.services {

@@ -39,18 +39,19 @@ func (w *world) noteFaultDuration(d time.Duration) time.Duration {
 // unhealthy after Config.Settle waits for an administrator, so its time is skipped, too.
 func (w *world) skipTo(at time.Duration, then func()) {
 	began := w.sim.Now()
-	unwell := began // when the cluster was last seen unhealthy within Config.Settle
+	unwell := began // This is when the cluster was last seen unhealthy while it still had time to recover.
 	var look func()
 	look = func() {
 		now, left := w.sim.Now(), at-w.elapsed()
-		if now < max(began, w.faultEnd, w.fencingFailsUntil)+w.cfg.Settle && !w.healthy() {
+		recoveryDeadline := max(began, w.faultEnd, w.fencingFailsUntil) + w.cfg.Settle
+		if now < recoveryDeadline && !w.healthy() {
 			unwell = now
 		}
 		// To save work, the interval grows with the time that has passed: it is a sixteenth of that time.
 		switch wait := max(healthCheckInterval, (now-began)/16); {
 		case left <= wait:
 			w.sim.After(left, then)
-		case now-unwell <= w.failureMemory+wait:
+		case now-unwell <= w.failureMemory+wait: // The trouble may have lasted until just before the next look.
 			w.sim.After(wait, look)
 		default:
 			w.line(0, platform.LevelInfo, "nothing happens for %v", left.Round(time.Second))
@@ -111,7 +112,7 @@ func (w *world) diskTroubled() bool {
 	if w.disk == nil {
 		return false
 	}
-	return w.disk.Faulty() || w.disk.Settled() != ""
+	return w.disk.Faulty() || w.disk.Settled() != "" // Settled describes what is still wrong.
 }
 
 // healthy reports whether the host is a working member, and nothing is broken or changing on it.
@@ -128,19 +129,20 @@ func (h *host) healthy() bool {
 	if h.w.fences != nil && h.whyNotFenceMember() != "" {
 		return false
 	}
-	for _, c := range h.parts {
+	for _, c := range h.parts { // These are the resources on the host that are not fully stopped.
 		if c != up {
 			return false
 		}
 	}
 	st := h.rgmanager.Core().Status()
-	return !slices.ContainsFunc(st.Services, func(s api.Service) bool {
+	inTransition := func(s api.Service) bool {
 		if x := h.w.service(s.Name); x != nil && s.State == api.ServiceStopped {
 			constrained := x.Instances > 0 || len(x.Require) > 0 || len(x.Uses) > 0
 			if constrained && !h.w.check.hasEligibleNode(&st, x) {
-				return false // it is spare, or has no place
+				return false // It is a spare instance or no node may run it, so it stays stopped.
 			}
 		}
 		return s.State != api.ServiceStarted && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
-	})
+	}
+	return !slices.ContainsFunc(st.Services, inTransition)
 }

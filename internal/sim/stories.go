@@ -30,9 +30,9 @@ import (
 type Story struct {
 	Seed  uint64
 	Nodes int
-	// Race is the policy; with Split the story is one split of two nodes whose
-	// devices work, and one of them has to survive it.
-	Race  fencing.Race
+	// Race is the policy that says which side of a split fences first.
+	Race fencing.Race
+	// Split makes the story a single split of two nodes whose fence devices work. One of them has to survive it.
 	Split bool
 	// Steps is how many faults happen.
 	Steps int
@@ -54,7 +54,8 @@ type Story struct {
 	SlowZVM bool
 }
 
-// StoryOf returns the story of a seed.
+// StoryOf returns the story of a seed. Two in five seeds have Together, and every fourth one is a Split. A Split draws
+// any of the four policies but the first, RaceNone, with which both nodes could lose.
 func StoryOf(seed uint64) Story {
 	r := rand.New(rand.NewPCG(seed, 0x7768617469660a))
 	s := Story{
@@ -266,18 +267,19 @@ func (s *story) advance(d time.Duration) { s.w.until(d, s.w.violated) }
 
 // await waits up to limit until why returns "". Otherwise it reports why's text as a violation of rule.
 func (s *story) await(rule string, limit time.Duration, why func() string) {
-	text, look := "", time.Duration(0)
-	if !s.w.until(limit, func() bool {
+	text, nextLook := "", time.Duration(0)
+	done := func() bool {
 		if s.w.violated() {
 			return true
 		}
-		if s.w.sim.Now() < look {
+		if s.w.sim.Now() < nextLook {
 			return false
 		}
-		look = s.w.sim.Now() + 200*time.Millisecond // often enough
+		nextLook = s.w.sim.Now() + 200*time.Millisecond // Asking after each event would be slow.
 		text = why()
 		return text == ""
-	}) {
+	}
+	if !s.w.until(limit, done) {
 		s.w.violation(rule, "%v after the faults: %s", limit, text)
 	}
 }
@@ -412,7 +414,7 @@ func (s *story) split() {
 // changeRaceInput tells a random fenced of another weight or master of the disk, whichever decides the fence race.
 func (s *story) changeRaceInput() {
 	w := s.w
-	d := w.anyHost().fenced
+	d := w.anyHost().fenced // Without a disk it is not nil, because nothing fails before the split.
 	switch {
 	case s.Disk && d == nil:
 		return // A node that the quorum disk has evicted may be down.
@@ -564,8 +566,8 @@ func (s *story) fault() {
 		if rgmanagerRuns && w.chance(50) {
 			w.note("rgmanager of %s is killed", h.name)
 			h.rgmanager.kill()
-			life := h.bootCount
-			w.sim.After(w.upTo(5*time.Second), func() { h.startRgmanager(life) })
+			boot := h.bootCount // The start does nothing if the host has rebooted by then.
+			w.sim.After(w.upTo(5*time.Second), func() { h.startRgmanager(boot) })
 		}
 	}
 }
@@ -657,7 +659,7 @@ func (s *story) fenceNode(h *host) {
 		return
 	}
 	w.note("fence_node %s on %s", victim.name, h.name)
-	var ring uint64
+	var ring uint64 // The ID of the membership that fenced has for the victim now. The report below names it.
 	for _, n := range h.fenced.Core().Nodes() {
 		if n.ID == victim.id {
 			ring = n.Ring
@@ -677,8 +679,8 @@ func (s *story) fenceNode(h *host) {
 	})
 }
 
-// repair ends all faults but what has happened to nodes; an operator goes round from
-// then on.
+// repair ends the faults of the network, z/VM and the disk. Nodes that are off or stuck are left to the cluster, and
+// to an operator who visits each node every 10 s from then on.
 func (s *story) repair() {
 	w, hv := s.w, s.w.fences.hv
 	w.faultsOver = true

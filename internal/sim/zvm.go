@@ -20,7 +20,8 @@ type zvmLayout struct {
 	watched []int
 }
 
-// zvmInputs are what the z/VM agents of a node read.
+// zvmInputs returns what the z/VM agents of a node read. Each input names a guest (Port) and the address of at least
+// one z/VM system (Members).
 func zvmInputs(c *config.Config, n config.Node) (all []vmsim.Input) {
 	for _, m := range n.Methods {
 		for _, d := range m.Devices {
@@ -52,20 +53,25 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 		if len(inputs) == 0 {
 			continue
 		}
-		guest := vmsim.Guest{Name: inputs[0].Port, Address: inputs[0].Members[0]}
+		first := inputs[0] // The node's first device decides which guest it is, and where that runs.
+		guest := vmsim.Guest{Name: first.Port, Address: first.Members[0]}
 		if spread {
-			guest.Address = inputs[0].Members[placeOf(c, i)%len(inputs[0].Members)]
+			guest.Address = first.Members[spreadIndex(c, i)%len(first.Members)]
 		}
+		// The search succeeds, because the loop above has put every address into a cluster.
 		home := &l.clusters[slices.IndexFunc(l.clusters, func(o vmsim.Cluster) bool {
 			return slices.Contains(o.Addresses, guest.Address)
 		})]
-		if other := homes[guest.Name]; other == home {
+		earlierHome := homes[guest.Name]
+		if earlierHome == home {
 			continue // Two nodes name the same guest. The run will show what that mistake does.
-		} else if other != nil {
+		}
+		if earlierHome != nil {
 			return zvmLayout{}, fmt.Errorf("two z/VM systems have a guest %s", guest.Name)
 		}
 		homes[guest.Name], l.guests[n.ID] = home, guest.Name
 		home.Guests = append(home.Guests, guest)
+		// With a third-party agent, fenced cannot act on a report of z/VM, and waits for the token timeout.
 		usesEvents := c.FenceDaemon.Events && method.UntrustedAgent(c, &n, nil) == ""
 		namesAllMembers := func(in vmsim.Input) bool { return len(in.Members) == len(home.Addresses) }
 		if usesEvents && slices.ContainsFunc(inputs, namesAllMembers) {
@@ -80,8 +86,9 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 	return l, nil
 }
 
-// placeOf returns a number for the node with an index. The nodes of a named site get the same one.
-func placeOf(c *config.Config, node int) int {
+// spreadIndex returns the number that chooses the SSI member for c.Nodes[node]. If there are several sites, it is the
+// index of the node's site, so that the guests of one site share a member. Otherwise it is that of the node.
+func spreadIndex(c *config.Config, node int) int {
 	name := c.Nodes[node].NamedSite()
 	if sites := c.Sites(); name != "" && len(sites) > 1 {
 		return slices.IndexFunc(sites, func(s config.Site) bool { return s.Name == name })

@@ -25,7 +25,7 @@ type Loss struct {
 	System string `json:"system"`
 	// Crashed is true if it stopped without a word, and false if it was shut down and its LPAR deactivated.
 	Crashed bool `json:"crashed"`
-	// Down names the services that ran before, and not DefaultSettle later.
+	// Down names the services that ran before the loss, and were not running at the end, DefaultSettle after it.
 	Down []string `json:"down"`
 	// Seconds is the longest outage of the other services.
 	Seconds float64 `json:"seconds"`
@@ -52,16 +52,19 @@ func outcome(down []string, seconds float64) string {
 }
 
 // LoseSystems plays two runs for each z/VM system that has a node: it is shut down, or it crashes. The nodes of an
-// SSI cluster are spread over its members. The services are first moved to that system, where they may be. The
-// results have what must never happen. Of cfg it reads Conf, Rules, Seed, Stop and Trace.
+// SSI cluster are spread over its members. The services are first moved to that system, as far as they may run
+// there. results has each run's violations of the safety rules. Of cfg it reads Conf, Rules, Seed, Stop and Trace.
 func LoseSystems(cfg Config) (losses []Loss, results []*Result) {
 	// Any value of Events above 0 makes z/VM send events. These runs have no random faults.
 	cfg.Fencing, cfg.Events = true, 1
-	layout, _ := layoutZVM(cfg.Conf, spreadGuests) // Assumptions tells of an error
+	const lossStream = 0x6c6f7374 // Any constant will do. It gives these runs random numbers of their own.
+	// An error is not reported here, because the function Assumptions does that.
+	layout, _ := layoutZVM(cfg.Conf, spreadGuests)
 	for _, c := range layout.clusters {
 		for _, address := range c.Addresses {
 			for _, crashed := range []bool{false, true} {
-				l, w := Loss{System: address, Crashed: crashed, Down: []string{}}, newWorld(cfg, 0x6c6f7374)
+				l := Loss{System: address, Crashed: crashed, Down: []string{}}
+				w := newWorld(cfg, lossStream)
 				hasNode := false
 				r := w.runProtected(func(w *world) { hasNode = w.playLoss(&l) })
 				if r.Stopped {
@@ -86,11 +89,12 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 		return false
 	}
 	w.bootWithServicesOn(lost)
+	// These services must survive: all that are running, except the instances of clones that end with their nodes.
 	before := slices.DeleteFunc(slices.Clone(w.services), func(s *service) bool {
-		return s.node == 0 || slices.Contains(lost, w.host(s.instanceNode)) // an instance ends with its node
+		return s.node == 0 || slices.Contains(lost, w.host(s.instanceNode))
 	})
 	for _, s := range before {
-		s.stats.Longest = 0
+		s.stats.Longest = 0 // Only outages from now on count.
 	}
 	w.faults++
 	w.line(0, platform.LevelInfo, "the z/VM system %s fails for good", l.System)
@@ -106,8 +110,8 @@ func (w *world) playLoss(l *Loss) (hasNode bool) {
 	hv.SetSystem(l.System, how)
 	// A site without a name of its own is called after its z/VM system. If the quorum disk or device is in that site,
 	// it is lost too.
-	if s := w.arbiterSite; s != nil && s.name == l.System {
-		s.block(voteTraffic)
+	if w.arbiterSite != nil && w.arbiterSite.name == l.System {
+		w.arbiterSite.block(voteTraffic)
 	}
 	w.run(w.elapsed() + DefaultSettle)
 	for _, s := range before {
@@ -135,6 +139,7 @@ func withoutPower(agent, action string, victim *host) (e method.Ended, known boo
 		}
 		return e, true
 	case "fence_kdump":
+		// A guest of a lost system cannot write a dump.
 		return method.Ended{Exit: 1, Detail: "the node writes no dump"}, victim.systemLost
 	}
 	return e, false

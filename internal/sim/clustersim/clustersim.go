@@ -3,15 +3,15 @@
 // everything is decided by the seed, and faults are calls (Crash, Freeze,
 // Partition and so on).
 //
-// It keeps the promises of corosync's extended virtual synchrony as
-// corosync 3.1 was seen to keep them: agreed order; nodes that move together
-// to a new ring have delivered the same messages before; a message whose sender
-// is cut off may or may not be delivered, but alike on all nodes that stay
-// together; a node that was frozen finds the others gone and back in one go,
-// and its quorum never in doubt. The vote of a quorum device is good for the
-// ring in which it was given; a new ring says nothing of quorum before the
-// device was polled in it, or is given up. What it leaves out: the pause of
-// messages meanwhile.
+// It keeps the promises of corosync's extended virtual synchrony, as corosync 3.1 was seen to keep them:
+//
+//   - All nodes deliver messages in one agreed order.
+//   - Nodes that move to a new ring together have delivered the same messages before.
+//   - A message whose sender is cut off may or may not be delivered, but alike on all nodes that stay together.
+//   - A node that was frozen sees the others leave and rejoin in one change, and never sees its quorum lost.
+//   - The vote of a quorum device counts only in the ring in which it was given. A new ring reports no quorum state
+//     until the device is polled in it, or times out. Corosync also holds messages back meanwhile, which is not
+//     simulated.
 //
 // A ring is one membership, with a log of its messages in the agreed order. A message waits in its sender's outbox,
 // is appended to the log (order), and reaches each member a moment later (deliverNext). While a member is silent, the
@@ -23,6 +23,7 @@ package clustersim
 import (
 	"context"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -76,41 +77,42 @@ type Sim struct {
 	cfg      Config
 	rng      *rand.Rand
 	now      time.Duration
-	serial   uint64
+	serial   uint64 // of the newest event
 	queue    events
 	nodes    []*node
 	ids      []cluster.NodeID // sorted
 	seq      uint64           // of the newest ring
-	instance uint32
-	expected int
-	// partitionOf give each node the part of the network it is in.
+	instance uint32           // of the newest group member; it stands in for a process ID
+	expected int              // votes
+	// partitionOf gives each node the part of the network it is in.
 	partitionOf map[cluster.NodeID]int
 }
 
 // node is a machine with its engine.
 type node struct {
-	sim            *Sim
-	id             cluster.NodeID
-	name           string
-	votes          int
-	bootCount      int // how often it was started
-	up             bool
-	frozen         bool
-	ring           *ring
-	next           int           // index into ring.log of what is to be delivered
-	lastDeliveryAt time.Duration // of the last delivery put on: they keep their order
-	lastWatchAt    time.Duration // the same for watches
-	groups         map[string][]cluster.Member
-	outbox         []entry // what the ring has not ordered yet
-	sent           time.Duration
-	engines        []*engine
-	joined         map[cluster.NodeID]time.Duration // when it saw members join
-	incarnations   map[cluster.NodeID]uint64
-	quorate        bool
-	linksUpAt      time.Duration // when its links are up
-	waiting        bool          // for all nodes, with TwoNode
-	backlog        []func()      // what came while it was frozen
-	device         device
+	sim       *Sim
+	id        cluster.NodeID
+	name      string
+	votes     int
+	bootCount int // how often it was started
+	up        bool
+	frozen    bool
+	ring      *ring
+	next      int // index into ring.log of what is to be delivered
+	// These are the times of the last call that was scheduled of orderNext, of deliverNext, and of the watches. The
+	// next call of each kind is never scheduled earlier, so random delays do not reorder them.
+	lastOrderAt, lastDeliveryAt, lastWatchAt time.Duration
+
+	groups       map[string][]cluster.Member // the members of each process group
+	outbox       []entry                     // what the ring has not ordered yet
+	engines      []*engine
+	joined       map[cluster.NodeID]time.Duration // when it saw members join
+	incarnations map[cluster.NodeID]uint64        // the ring in which it saw them join
+	quorate      bool
+	linksUpAt    time.Duration // when its links are up
+	waiting      bool          // for all nodes, with TwoNode
+	backlog      []func()      // what came while it was frozen
+	device       device
 }
 
 // running reports whether the node is up and not frozen. n may be nil.
@@ -118,10 +120,12 @@ func (n *node) running() bool { return n != nil && n.up && !n.frozen }
 
 // device is the quorum device of a node.
 type device struct {
-	name        string
+	name string
+	// alive says that it was polled within Config.DeviceTimeout, and cast that the last poll gave its votes.
 	alive, cast bool
-	polls       uint64
-	ring        cluster.RingID // of the last poll
+	// polls counts the polls, so that a timeout can tell whether another poll has followed.
+	polls uint64
+	ring  cluster.RingID // of the last poll
 }
 
 // ring is a membership with its order of messages.
@@ -150,11 +154,13 @@ type engine struct {
 	err     error // why it can no longer be used
 }
 
+// watch is a subscription to the changes of membership and quorum.
 type watch struct {
 	deliver func(cluster.Event)
 	stopped bool
 }
 
+// group is one process's membership in a process group.
 type group struct {
 	e       *engine
 	name    string
@@ -183,7 +189,7 @@ func New(cfg Config) *Sim {
 		cfg.DeviceTimeout = 10 * time.Second
 	}
 	s := &Sim{
-		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573)),
+		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573)), // The second half of the seed is arbitrary.
 		partitionOf: map[cluster.NodeID]int{},
 	}
 	for _, c := range cfg.Nodes {
@@ -317,7 +323,7 @@ func (s *Sim) Start(id cluster.NodeID) {
 		linksUpAt: s.now + s.cfg.Delay + s.cfg.LinkUp, waiting: s.cfg.TwoNode}
 	n.ring = s.newRing([]cluster.NodeID{id})
 	n.incarnations[id] = n.ring.id.Seq
-	n.count()
+	n.updateQuorum()
 	s.At(n.linksUpAt, s.reform)
 }
 
@@ -470,12 +476,10 @@ func (s *Sim) resume() {
 		if r := n.ring; n.running() && !s.broken(r) {
 			r.timeoutAt = 0
 			n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
-			s.At(n.lastDeliveryAt, func() {
-				n.run(func() {
-					for n.ring == r && n.next < len(r.log) {
-						n.deliverNext()
-					}
-				})
+			n.runAt(n.lastDeliveryAt, func() {
+				for n.ring == r && n.next < len(r.log) {
+					n.deliverNext()
+				}
 			})
 		}
 	}
@@ -550,6 +554,7 @@ func (s *Sim) newRing(members []cluster.NodeID) *ring {
 // reform gives each part of the network its ring.
 func (s *Sim) reform() {
 	for _, p := range s.partitions() {
+		// Nothing changes if all nodes of the partition are in one ring, and that has no other members.
 		r := s.node(p[0]).ring
 		same := slices.Equal(p, r.members)
 		for _, id := range p {
@@ -573,18 +578,18 @@ func (s *Sim) awaitsTimeout(part []cluster.NodeID) bool {
 // form moves nodes to a new ring.
 func (s *Sim) form(members []cluster.NodeID) {
 	next := s.newRing(members)
-	// Nodes that come from one ring deliver the same before they go on.
 	var resend []entry
-	var olds []*ring
+	var flushed []*ring
 	from := map[cluster.NodeID]*ring{}
 	groups := map[string][]cluster.Member{} // of the new ring
+	// Each old ring is flushed once, and contributes the group members on those of its nodes that come along.
 	for _, id := range members {
 		r := s.node(id).ring
 		from[id] = r
-		if slices.Contains(olds, r) {
+		if slices.Contains(flushed, r) {
 			continue
 		}
-		olds = append(olds, r)
+		flushed = append(flushed, r)
 		var together []*node
 		for _, m := range members {
 			if s.node(m).ring == r {
@@ -592,7 +597,7 @@ func (s *Sim) form(members []cluster.NodeID) {
 			}
 		}
 		resend = append(resend, s.flush(r, together)...)
-		for name, all := range together[0].groups {
+		for name, all := range together[0].groups { // After the flush, they all know the same groups.
 			for _, m := range all {
 				if slices.Contains(members, m.Node) && s.node(m.Node).ring == r {
 					groups[name] = append(groups[name], m)
@@ -642,18 +647,16 @@ func (r *ring) order(s *Sim, e entry) {
 	for _, id := range r.members {
 		n := s.node(id)
 		n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
-		s.At(n.lastDeliveryAt, func() {
-			n.run(func() {
-				if n.ring != r || n.next >= len(r.log) {
-					return
-				}
-				// What is under way when the token is lost arrives or not;
-				// the rest is settled when the next ring forms.
-				lost := s.broken(r) && s.rng.IntN(2) == 0
-				if !lost {
-					n.deliverNext()
-				}
-			})
+		n.runAt(n.lastDeliveryAt, func() {
+			if n.ring != r || n.next >= len(r.log) {
+				return
+			}
+			// What is under way when the token is lost arrives or not;
+			// the rest is settled when the next ring forms.
+			lost := s.broken(r) && s.rng.IntN(2) == 0
+			if !lost {
+				n.deliverNext()
+			}
 		})
 	}
 }
@@ -664,6 +667,9 @@ func (s *Sim) Delivered() bool {
 		return n.up && !n.frozen && n.ring != nil && n.next < len(n.ring.log)
 	})
 }
+
+// runAt calls run at a time.
+func (n *node) runAt(at time.Duration, do func()) { n.sim.At(at, func() { n.run(do) }) }
 
 // run does something on a node now, or when it is thawed.
 func (n *node) run(do func()) {
@@ -677,15 +683,18 @@ func (n *node) run(do func()) {
 // post puts an entry on the way to the ring.
 func (n *node) post(e entry) {
 	n.outbox = append(n.outbox, e)
-	n.pumpLater()
+	n.scheduleOrder()
 }
 
-func (n *node) pumpLater() {
-	n.sent = max(n.sent, n.sim.now+n.sim.delay())
-	n.sim.At(n.sent, func() { n.run(n.pump) })
+// scheduleOrder calls orderNext after a random delay.
+func (n *node) scheduleOrder() {
+	n.lastOrderAt = max(n.lastOrderAt, n.sim.now+n.sim.delay())
+	n.runAt(n.lastOrderAt, n.orderNext)
 }
 
-func (n *node) pump() {
+// orderNext hands the oldest entry of the outbox to the ring. In a broken ring the entry stays, until resume or form
+// calls sendPending.
+func (n *node) orderNext() {
 	if !n.up || len(n.outbox) == 0 {
 		return
 	}
@@ -699,7 +708,7 @@ func (n *node) pump() {
 // sendPending makes everything that waits go out.
 func (n *node) sendPending() {
 	for range n.outbox {
-		n.pumpLater()
+		n.scheduleOrder()
 	}
 }
 
@@ -782,59 +791,60 @@ func (n *node) move(next *ring, from map[cluster.NodeID]*ring, groups map[string
 			n.joined[id], n.incarnations[id] = n.sim.now, next.id.Seq
 		}
 	}
-	var names []string
-	for name := range before {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	for _, name := range names {
-		var stay []cluster.Member
-		var left, came []cluster.Change
-		for _, m := range before[name] {
-			if together(m.Node) {
-				stay = append(stay, m)
-			} else {
-				left = append(left, cluster.Change{Member: m, Reason: cluster.Failed})
-			}
-		}
-		for _, m := range groups[name] {
-			if !together(m.Node) {
-				came = append(came, cluster.Change{Member: m, Reason: cluster.Merged})
-			}
-		}
-		for _, g := range n.localMembers(name) {
-			if g.joined && len(left) > 0 {
-				g.deliver(cluster.View{
-					Group: name, Ring: next.id, Members: slices.Clone(stay), Left: left, Transitional: len(came) > 0,
-				})
-			}
-			stillMember := g.joined && !g.gone // The view before may have ended the process.
-			if stillMember && len(came) > 0 {
-				g.deliver(cluster.View{Group: name, Ring: next.id, Members: slices.Clone(groups[name]), Joined: came})
-			}
-		}
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		n.deliverViews(name, next.id, before[name], groups[name], together)
 	}
 	n.notifyWatches(mb)
 	n.recount(notifyAlways)
+}
+
+// deliverViews tells this node's processes how a new ring has changed the members of a group: first who has left, and
+// then who has joined. together reports whether a node comes from the same ring as this one.
+func (n *node) deliverViews(
+	name string, id cluster.RingID, before, after []cluster.Member, together func(cluster.NodeID) bool,
+) {
+	var stay []cluster.Member
+	var left, came []cluster.Change
+	for _, m := range before {
+		if together(m.Node) {
+			stay = append(stay, m)
+		} else {
+			left = append(left, cluster.Change{Member: m, Reason: cluster.Failed})
+		}
+	}
+	for _, m := range after {
+		if !together(m.Node) {
+			came = append(came, cluster.Change{Member: m, Reason: cluster.Merged})
+		}
+	}
+	for _, g := range n.localMembers(name) {
+		if g.joined && len(left) > 0 {
+			g.deliver(cluster.View{
+				Group: name, Ring: id, Members: slices.Clone(stay), Left: left, Transitional: len(came) > 0,
+			})
+		}
+		stillMember := g.joined && !g.gone // The view before may have ended the process.
+		if stillMember && len(came) > 0 {
+			g.deliver(cluster.View{Group: name, Ring: id, Members: slices.Clone(after), Joined: came})
+		}
+	}
 }
 
 // notifyWatches delivers an event to all watches, a moment later.
 func (n *node) notifyWatches(ev cluster.Event) {
 	life := n.bootCount
 	n.lastWatchAt = max(n.lastWatchAt, n.sim.now+n.sim.delay())
-	n.sim.At(n.lastWatchAt, func() {
-		n.run(func() {
-			if !n.up || n.bootCount != life {
-				return
-			}
-			for _, e := range slices.Clone(n.engines) {
-				for _, w := range slices.Clone(e.watches) {
-					if !w.stopped {
-						w.deliver(ev)
-					}
+	n.runAt(n.lastWatchAt, func() {
+		if !n.up || n.bootCount != life {
+			return
+		}
+		for _, e := range slices.Clone(n.engines) {
+			for _, w := range slices.Clone(e.watches) {
+				if !w.stopped {
+					w.deliver(ev)
 				}
 			}
-		})
+		}
 	})
 }
 
@@ -860,8 +870,8 @@ func (n *node) quorumVotes() int {
 	return cluster.QuorumNeeded(n.sim.expected, n.totalVotes(), n.sim.cfg.TwoNode, len(n.ring.members))
 }
 
-// count sets n.quorate. With TwoNode, a node has no quorum until it has seen all nodes, or one that has quorum.
-func (n *node) count() {
+// updateQuorum sets n.quorate. With TwoNode, a node has no quorum until it has seen all nodes, or one that has quorum.
+func (n *node) updateQuorum() {
 	established := func(id cluster.NodeID) bool { return !n.sim.node(id).waiting && n.sim.node(id).quorate }
 	waitsForAll := n.waiting && len(n.ring.members) < len(n.sim.ids)
 	if waitsForAll && !slices.ContainsFunc(n.ring.members, established) {
@@ -883,7 +893,7 @@ func (n *node) recount(always bool) {
 		return
 	}
 	was := n.quorate
-	n.count()
+	n.updateQuorum()
 	if always || was != n.quorate {
 		n.notifyWatches(cluster.Quorum{Ring: n.ring.id, Quorate: n.quorate})
 	}
@@ -918,7 +928,7 @@ func (s *Sim) Engine(id cluster.NodeID) (cluster.Engine, error) {
 	return e, nil
 }
 
-// end takes a process's connection away; with why set it is told.
+// end takes a process's connection away. Unless why is nil, the process receives it in a Lost event.
 func (e *engine) end(why error) {
 	for _, g := range e.groups {
 		if g.gone {
@@ -955,18 +965,16 @@ func (e *engine) Watch(deliver func(cluster.Event)) (func(), error) {
 	e.watches = append(e.watches, w)
 	n := e.n
 	n.lastWatchAt = max(n.lastWatchAt, n.sim.now+n.sim.delay())
-	n.sim.At(n.lastWatchAt, func() {
-		n.run(func() {
-			if !w.stopped {
-				w.deliver(cluster.Membership{Ring: n.ringID(), Members: n.ringMembers()})
-			}
-			if w.stopped {
-				return
-			}
-			if n.ring == nil || !n.waitsForDevice() {
-				w.deliver(cluster.Quorum{Ring: n.ringID(), Quorate: n.quorate})
-			}
-		})
+	n.runAt(n.lastWatchAt, func() {
+		if !w.stopped {
+			w.deliver(cluster.Membership{Ring: n.ringID(), Members: n.ringMembers()})
+		}
+		if w.stopped { // The first event may have stopped it.
+			return
+		}
+		if n.ring == nil || !n.waitsForDevice() {
+			w.deliver(cluster.Quorum{Ring: n.ringID(), Quorate: n.quorate})
+		}
 	})
 	return func() { w.stopped = true }, nil
 }
@@ -1106,16 +1114,14 @@ func (e *engine) PollDevice(_ context.Context, name string, cast bool, ring clus
 	d.alive, d.cast, d.ring = true, cast, ring
 	d.polls++
 	polls, life := d.polls, n.bootCount
-	n.sim.After(n.sim.cfg.DeviceTimeout, func() {
-		n.run(func() {
-			sameBoot := n.up && n.bootCount == life
-			if sameBoot && n.device.polls == polls {
-				waited := n.waitsForDevice()
-				n.device.alive, n.device.cast = false, false
-				n.recount(waited)
-				n.sim.recountAll()
-			}
-		})
+	n.runAt(n.sim.now+n.sim.cfg.DeviceTimeout, func() {
+		sameBoot := n.up && n.bootCount == life
+		if sameBoot && n.device.polls == polls {
+			waited := n.waitsForDevice()
+			n.device.alive, n.device.cast = false, false
+			n.recount(waited)
+			n.sim.recountAll()
+		}
 	})
 	n.recount(waited)
 	n.sim.recountAll()

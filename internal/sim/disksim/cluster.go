@@ -25,15 +25,15 @@ type Host interface {
 	Boot() uint64
 	// After calls do after d, unless the machine reboots first. While it is frozen, the call waits.
 	After(d time.Duration, do func())
-	// Daemon is the one that runs, or nil; StartDaemon has it started in d.
+	// Daemon returns the machine's running qdiskd, or nil. StartDaemon has one started after d.
 	Daemon() *Daemon
 	StartDaemon(d time.Duration)
-	// LoseEngine ends its cluster engine, LeaveCluster in order; Reboot takes
-	// it down at once.
+	// LoseEngine ends the machine's engine abruptly, and LeaveCluster ends it in order. Reboot takes the whole machine
+	// down at once.
 	LoseEngine()
 	LeaveCluster()
 	Reboot(reason string)
-	// Publish is what its qdiskd says to others of the same machine.
+	// Publish passes a report of qdiskd to the other daemons of the same machine.
 	Publish(quorumdisk.Report)
 }
 
@@ -79,13 +79,13 @@ type Member struct {
 // before the first Add.
 type Cluster struct {
 	Sim *clustersim.Sim
-	// Disk is the shared one, NewDisk.
+	// Disk is the disk that all nodes share. NewDisk makes one.
 	Disk *Disk
 	// Rand is for faults and delays.
 	Rand *rand.Rand
-	// Span is the longest time of a fault, Slowest that of a call of a slow disk.
+	// Span is the longest time that a fault lasts. Slowest is the longest time that a call to a slow disk takes.
 	Span, Slowest time.Duration
-	// Trace writes a line of the story, Violate says that a rule was broken.
+	// Trace writes a line to the log of the simulation. Violate reports that a rule was broken.
 	Trace, Violate func(format string, args ...any)
 	// Repaired says that faults are over.
 	Repaired func() bool
@@ -94,7 +94,9 @@ type Cluster struct {
 	// Fenced are the results of Member.Fence.
 	Fenced []quorumdisk.Fenced
 
-	name   string // of the device
+	// name is the name under which the disk registers with the engine as its quorum device.
+	name string
+	// voters is scratch space for Check, which is called often.
 	voters []voter
 	// runs counts the daemons that were started.
 	runs uint64
@@ -122,11 +124,11 @@ func (s *Stats) Add(o Stats) {
 // broken. The simulated engine needs a few milliseconds.
 const RuleGrace = 30 * time.Millisecond
 
-// Add adds a node. name is the disk's towards the cluster.
-func (c *Cluster) Add(id cluster.NodeID, node, name string, s quorumdisk.Setup, h Host) *Member {
+// Add adds a node. deviceName is the name under which the disk registers with the engine, and is the same for all.
+func (c *Cluster) Add(id cluster.NodeID, node, deviceName string, s quorumdisk.Setup, h Host) *Member {
 	m := &Member{ID: id, Name: node, Host: h, Setup: s, Port: c.Disk.Port(), Clock: NewClock(c.Sim), c: c,
 		fails: make([]bool, len(s.Heuristics)), hangs: make([]bool, len(s.Heuristics))}
-	c.name = name
+	c.name = deviceName
 	c.Members = append(c.Members, m)
 	return m
 }
@@ -152,13 +154,14 @@ func (c *Cluster) Check() {
 			if quorate {
 				m.quorateAt, m.quorateBoot = c.Sim.Now(), m.Host.Boot()
 			}
-			id, ring := c.Sim.Ring(m.ID)
-			c.voters = append(c.voters, voter{m, quorate, votes, id, ring})
+			ringID, ring := c.Sim.Ring(m.ID)
+			c.voters = append(c.voters, voter{Member: m, quorate: quorate, votes: votes, ringID: ringID, ring: ring})
 		}
 	}
 	for i := range c.voters {
-		for j := range c.voters[i+1:] {
-			if a, b := &c.voters[i], &c.voters[i+1+j]; a.id != b.id && !slices.Equal(a.ring, b.ring) {
+		for j := i + 1; j < len(c.voters); j++ {
+			a, b := &c.voters[i], &c.voters[j]
+			if a.ringID != b.ringID && !slices.Equal(a.ring, b.ring) {
 				c.compare(a, b)
 			}
 		}
@@ -169,7 +172,7 @@ func (c *Cluster) Check() {
 type voter struct {
 	*Member
 	quorate, votes bool
-	id             cluster.RingID
+	ringID         cluster.RingID
 	ring           []cluster.NodeID
 }
 
@@ -209,7 +212,8 @@ func (m *Member) JustQuorate() bool {
 	return m.quorateAt != 0 && m.c.Sim.Now() <= m.quorateAt+RuleGrace
 }
 
-// votes are what a machine that executes instructions has.
+// votes reports whether the node has quorum, and whether the disk's votes count on it. A machine that is off or frozen
+// has neither.
 func (m *Member) votes() (quorate, device bool) {
 	if !m.Host.Executes() {
 		return false, false
@@ -228,9 +232,10 @@ func (c *Cluster) Fault(m *Member) {
 		return
 	}
 	r, d := c.Rand, m.Host.Daemon()
-	last := time.Duration(r.Int64N(int64(c.Span)))
+	duration := time.Duration(r.Int64N(int64(c.Span)))
+	// later calls do when the fault is over, unless Repair has ended all faults by then.
 	later := func(do func()) {
-		c.Sim.After(last, func() {
+		c.Sim.After(duration, func() {
 			if !c.Repaired() {
 				do()
 			}
@@ -270,26 +275,26 @@ func (c *Cluster) Fault(m *Member) {
 	case d == nil || !m.Host.Executes():
 		return // The remaining faults need a running daemon.
 	case k == 10:
-		m.Kill(last)
+		m.Kill(duration)
 	case k == 11:
 		c.Trace("%s qdiskd gets SIGSTOP", m.Name)
 		d.stopped = true
-		d.process.After(last, d.resume)
+		d.process.After(duration, d.resume)
 	case k == 12:
 		c.Trace("%s qdiskd is stopped in order", m.Name)
 		d.Deliver(quorumdisk.Stop{})
 	default:
-		c.failHeuristics(m, d, last)
+		c.failHeuristics(m, d, duration)
 	}
 }
 
-// failHeuristics has one fail or hang for a while; without any, the score alone
-// is too low.
-func (c *Cluster) failHeuristics(m *Member, d *Daemon, last time.Duration) {
+// failHeuristics makes one of the node's heuristics fail or hang for a while. If the node has none, its daemon is
+// simply given a score that is too low.
+func (c *Cluster) failHeuristics(m *Member, d *Daemon, duration time.Duration) {
 	if len(m.fails) == 0 {
 		c.Trace("%s heuristics fail", m.Name)
 		d.Deliver(quorumdisk.Score{Score: 0, Max: 1})
-		d.process.After(last, func() { d.Deliver(quorumdisk.Score{Score: 1, Max: 1}) })
+		d.process.After(duration, func() { d.Deliver(quorumdisk.Score{Score: 1, Max: 1}) })
 		return
 	}
 	i, what, bad := c.Rand.IntN(len(m.fails)), "fails", m.fails
@@ -298,7 +303,7 @@ func (c *Cluster) failHeuristics(m *Member, d *Daemon, last time.Duration) {
 	}
 	c.Trace("%s heuristic '%s' %s", m.Name, m.Setup.Heuristics[i].Program, what)
 	bad[i] = true
-	c.Sim.After(last, func() { bad[i] = false })
+	c.Sim.After(duration, func() { bad[i] = false })
 }
 
 // Kill abruptly ends a node's daemon, which is restarted later.

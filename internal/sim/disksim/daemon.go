@@ -26,15 +26,17 @@ type Process interface {
 	Fenced(quorumdisk.Fenced)
 }
 
-// Daemon is one run of qdiskd on a simulated machine, and implements its World.
+// Daemon is one run of qdiskd on a simulated machine. It embeds the real daemon and implements its World, which is the
+// disk, the clock and the cluster engine. m is the simulated node, and m.c its cluster. All of it runs in the one
+// goroutine of the simulation.
 type Daemon struct {
 	*qdiskd.Daemon
 	m       *Member
 	process Process
 	engine  cluster.Engine
-	master  int
-	stopped bool // by SIGSTOP, the daemon alone
-	backlog []func()
+	master  int      // the master in the daemon's last report, or 0
+	stopped bool     // only the daemon is paused, as by SIGSTOP, while its machine runs
+	backlog []func() // what it has to do when it is continued
 	// looks is true if it looks at Member.Network, and sawRouter once it has found a router there.
 	looks, sawRouter bool
 	watchdog         watchdog
@@ -47,16 +49,18 @@ type Daemon struct {
 func (m *Member) Start(process Process, engine cluster.Engine) (*Daemon, error) {
 	d := &Daemon{m: m, process: process, engine: engine, fencing: map[int]uint64{}}
 	s := m.Setup
-	s.Incarnation = quorumdisk.Incarnation(m.Clock.Wall()) // a stuck clock gives the same one again
+	s.Incarnation = quorumdisk.Incarnation(m.Clock.Wall()) // A clock that is stuck gives the same one again.
 	m.c.runs++
-	s.Run, s.Boot, s.HardWatchdog = m.c.runs, m.Host.Boot(), s.Watchdog > 0 && !m.Softdog
+	s.Run, s.Boot = m.c.runs, m.Host.Boot()
+	s.HardWatchdog = s.Watchdog > 0 && !m.Softdog
+	// The previous daemon has left in its block whether the node belonged to the working part of the cluster.
 	if last := m.c.Disk.blocks.Node(s.Node); last.Err == nil {
 		s.LastStanding = last.Status.Rank.Standing
 	}
 	s.WatchdogKeptOpen = s.Fencing && s.HardWatchdog && !m.NoSystemd
 	m.Port.Open(process)
 	d.Daemon = qdiskd.New(d, s)
-	d.arm()
+	d.arm() // It starts the watchdog.
 	if len(s.Heuristics) > 0 {
 		process.After(time.Second, d.tick)
 	}
@@ -78,8 +82,7 @@ func (d *Daemon) tick() {
 // Master returns the node that the daemon considers master, or 0.
 func (d *Daemon) Master() int { return d.master }
 
-// run does something in the daemon now, or when it is no longer stopped, and looks
-// whether the rules hold.
+// run does something in the daemon now, or when it is no longer stopped. It then checks the simulation's invariants.
 func (d *Daemon) run(do func()) {
 	if !d.process.Alive() {
 		return
@@ -106,7 +109,7 @@ func (d *Daemon) resume() {
 	}
 }
 
-// Now is the time of the story, and what the machine's clock shows.
+// Now returns the simulated time, and what the machine's own clock shows.
 func (d *Daemon) Now() quorumdisk.Time {
 	return quorumdisk.Time{Mono: d.m.c.Sim.Now(), Wall: d.m.Clock.Wall()}
 }
@@ -122,8 +125,8 @@ func (d *Daemon) After(t time.Duration, do func()) (cancel func()) {
 	return func() { canceled = true }
 }
 
-// Engine returns the node's engine. The daemon does not use views, which arrive in
-// the middle of a ring change, when no rule holds.
+// Engine returns the node's engine. Views are dropped: the daemon does not use them, and they arrive in the middle of
+// a ring change, when the invariants that run checks do not hold.
 func (d *Daemon) Engine() cluster.Engine {
 	return cluster.Via{Engine: d.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		switch ev.(type) {
@@ -136,8 +139,9 @@ func (d *Daemon) Engine() cluster.Engine {
 	}}
 }
 
-// Read reads all blocks. It falsifies them for a Member that is Impatient, and hides what the nodes say of their
-// networks from a daemon that does not look at its own.
+// Read reads all blocks. For a Member that is Impatient, all nodes seem to be outside the working cluster, so it never
+// keeps the disk reserved for one of them. A daemon that does not look at its own network does not see what the nodes
+// say of theirs.
 func (d *Daemon) Read(done func(*quorumdisk.Blocks)) {
 	d.m.Port.Read(func(b *quorumdisk.Blocks) {
 		for i := range b {
@@ -154,7 +158,7 @@ func (d *Daemon) Read(done func(*quorumdisk.Blocks)) {
 
 // Write writes a block.
 func (d *Daemon) Write(w quorumdisk.WriteBlock, done func(error)) {
-	if cluster.NodeID(w.Node) != d.m.ID {
+	if cluster.NodeID(w.Node) != d.m.ID { // Only an eviction writes the block of another node.
 		d.m.c.Stats.Evictions++
 	}
 	d.m.Port.Write(w, func(err error) {
@@ -190,7 +194,8 @@ func (d *Daemon) Vote(p quorumdisk.Poll, done func(error)) {
 	if errors.Is(err, cluster.ErrWrongRing) {
 		err = nil // The ring has just changed, which is no fault of the daemon.
 	}
-	if d.checkEngineError("vote", err) != nil || !p.Cast { // The daemon ignores the confirmation of a cast vote.
+	// done is left out for a vote that was cast without an error, because the daemon ignores that confirmation.
+	if d.checkEngineError("vote", err) != nil || !p.Cast {
 		d.process.After(0, func() { d.whenEngineAnswers(func() { done(err) }) })
 	}
 }
@@ -198,7 +203,8 @@ func (d *Daemon) Vote(p quorumdisk.Poll, done func(error)) {
 // maxHeuristic is the longest run of a heuristic that does not hang.
 const maxHeuristic = 300 * time.Millisecond
 
-// Run runs a heuristic, which may fail or hang.
+// Run runs a heuristic, which may fail or hang. program is always one of Setup.Heuristics. ended is called at most
+// once.
 func (d *Daemon) Run(program string, _ time.Duration, ended func(error)) (kill func()) {
 	i := slices.IndexFunc(d.m.Setup.Heuristics, func(h quorumdisk.Heuristic) bool { return h.Program == program })
 	over := false
@@ -226,7 +232,7 @@ func (d *Daemon) Leave() error {
 	return nil
 }
 
-// Log is a line of the story.
+// Log adds a line to the simulation's log.
 func (d *Daemon) Log(level slog.Level, text string) {
 	d.process.Log(quorumdisk.Log{Level: level, Text: text})
 }
@@ -249,6 +255,7 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 			break
 		}
 		d.Log(quorumdisk.Notice, "kill "+target.Name+": evicted")
+		// The request to leave reaches only a node in the same ring.
 		if _, ring := c.Sim.Ring(m.ID); slices.Contains(ring, target.ID) {
 			c.Sim.After(time.Millisecond, target.Host.LoseEngine)
 		}
@@ -263,7 +270,8 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 	}
 }
 
-// End ends the process; what runs it starts it again.
+// End ends the process, and has it started again after 1 to 21 s. The watchdog stays armed, unless the daemon has left
+// in order.
 func (d *Daemon) End(int, string) {
 	d.watchdog.armed = d.watchdog.armed && !d.Left()
 	d.closeWatchdog()

@@ -18,8 +18,8 @@ const HealthyLatency = 20 * time.Millisecond
 // errIO is the error of a failed path to the disk.
 var errIO = errors.New("input/output error")
 
-// Disk is a quorum disk that machines share, in the time of a simulated
-// cluster. It is for one goroutine.
+// Disk is a quorum disk that machines share, in the time of a simulated cluster. Each node has a status block for its
+// heartbeat, and a fence block for fencing through the disk. It is not safe for concurrent use.
 type Disk struct {
 	// Slow is the longest time of a call. Torn is the probability that a write leaves a half-written block, for a
 	// while or forever.
@@ -112,13 +112,13 @@ type request func(finish func(delivery))
 // A delivery gives the result of a request to the daemon, by calling the tell function that the daemon has passed.
 type delivery func()
 
-// buffers take the results of the reads of one daemon, which would otherwise be a quarter of the allocations of a
-// simulation run. The daemon has one read of each kind under way, and keeps only the last fence blocks that it got
-// without an error.
+// buffers are reused for the results of the reads of one daemon. Those would otherwise be a quarter of all allocations
+// of a simulation run. Reuse is safe because the daemon has only one read of each kind under way. It keeps the last
+// fence blocks that it got without an error, so two buffers take turns for those.
 type buffers struct {
 	blocks quorumdisk.Blocks
 	fence  [2]quorumdisk.FenceBlocks
-	// kept is the index of those blocks.
+	// kept is the index in fence of the blocks that the daemon keeps.
 	kept int
 }
 
@@ -167,17 +167,20 @@ func (p *Port) next() {
 	begin, process := p.queue[0], p.process
 	p.queue, p.busy = p.queue[1:], true
 	begin(func(deliver delivery) {
-		p.reach(func() {
-			// On a frozen machine, After waits for the thaw. So the request under way still reaches the disk, but
-			// its result and the next request wait.
-			process.After(0, func() {
-				deliver()
-				if process.Alive() {
-					p.busy = false
-					p.next()
-				}
-			})
-		})
+		p.reach(func() { p.deliverResult(process, deliver) })
+	})
+}
+
+// deliverResult gives a result to the daemon that has made the request, and then begins the next request. On a frozen
+// machine, After waits for the thaw. So the request under way still reaches the disk, but its result and the next
+// request wait.
+func (p *Port) deliverResult(process Process, deliver delivery) {
+	process.After(0, func() {
+		deliver()
+		if process.Alive() { // Otherwise Open resets the port for the next daemon.
+			p.busy = false
+			p.next()
+		}
 	})
 }
 
@@ -214,8 +217,8 @@ func (p *Port) read(look func(error) delivery) {
 	p.transfer(func(err error, _ time.Duration) delivery { return look(err) })
 }
 
-// transfer queues a request whose step 2 is access. That gets the error of the path, if any, and the rest of the
-// latency.
+// transfer queues a request. access is its step 2, which reads or changes the disk. It gets the error of the path, if
+// any, and the latency that is left.
 func (p *Port) transfer(access func(err error, rest time.Duration) delivery) {
 	d := p.disk
 	p.call(func(finish func(delivery)) {
@@ -242,14 +245,14 @@ func (p *Port) Write(a quorumdisk.WriteBlock, tell func(error)) {
 // WriteFence writes the fence block of a node.
 func (p *Port) WriteFence(node int, f quorumdisk.FenceBlock, tell func(error)) {
 	b := &p.disk.fence[node-1]
-	if p.FenceFails {
+	if p.FenceFails { // The call takes its time and changes nothing, just like a read.
 		p.read(func(error) delivery { return func() { tell(errIO) } })
 		return
 	}
 	p.write(func() { *b = f }, func() { *b = quorumdisk.FenceBlock{} }, tell)
 }
 
-// write calls land when the block is on the disk, and tear when a part of it is.
+// write queues a write. It calls land when the whole block is on the disk, and tear when only a part of it is.
 func (p *Port) write(land, tear func(), tell func(error)) {
 	d, process := p.disk, p.process
 	p.transfer(func(err error, rest time.Duration) delivery {
@@ -277,7 +280,7 @@ type Clock struct {
 
 	sim     *clustersim.Sim
 	jump    int64
-	stopped int64 // where it stands
+	stopped int64 // the last time that it has shown, which stays while it is Stuck
 }
 
 // NewClock returns a clock that is right.

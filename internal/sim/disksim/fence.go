@@ -22,7 +22,8 @@ func (d *Daemon) WriteFence(b quorumdisk.FenceBlock, done func(error)) {
 	d.m.Port.WriteFence(int(d.m.ID), b, func(err error) { d.run(func() { done(err) }) })
 }
 
-// QueryQuorum asks the engine. The answer is old if it is delayed.
+// QueryQuorum reads the engine's status at once, but delivers it later: after a millisecond, or when the engine no
+// longer hangs. So the daemon may get an outdated answer.
 func (d *Daemon) QueryQuorum(_ time.Duration, done func(cluster.Status, error)) {
 	st, err := d.engine.Status(context.Background())
 	d.process.After(time.Millisecond, func() { d.whenEngineAnswers(func() { done(st, err) }) })
@@ -33,11 +34,12 @@ func (m *Member) expired(w *watchdog) bool {
 	return w.armed && m.c.Sim.Now() >= w.fedAt+m.Setup.Watchdog
 }
 
-// closeWatchdog feeds the watchdog once more, as Linux does when its last descriptor is closed. Only
-// fence_qdisk depends on that.
+// closeWatchdog is called when the daemon ends. It feeds the watchdog once more, as Linux does when the last
+// descriptor is closed, unless systemd keeps one open. Only fence_qdisk depends on that, so clusters without it
+// (Setup.Fencing) leave it out.
 func (d *Daemon) closeWatchdog() {
-	lastDescriptor := d.m.Setup.Fencing && !d.Setup().WatchdogKeptOpen
-	if lastDescriptor && !d.m.expired(&d.watchdog) {
+	fedOnClose := d.m.Setup.Fencing && !d.Setup().WatchdogKeptOpen
+	if fedOnClose && !d.m.expired(&d.watchdog) {
 		d.watchdog.fedAt = d.m.c.Sim.Now()
 	}
 }
@@ -48,7 +50,9 @@ func (m *Member) Fence(victim *Member) {
 	if d == nil || !m.Host.Executes() {
 		return
 	}
-	boot := victim.quorateBoot // A daemon that is paused takes the request later.
+	// The boot that must end is the victim's last one with quorum. It is read now, because a daemon that is paused
+	// runs the closure later.
+	boot := victim.quorateBoot
 	d.run(func() {
 		m.c.Trace("%s is to fence %s", m.Name, victim.Name)
 		if _, asked := d.fencing[int(victim.ID)]; !asked {
@@ -65,12 +69,14 @@ func (d *Daemon) fenced(result quorumdisk.Fenced) {
 	c, boot := d.m.c, d.fencing[result.Node]
 	delete(d.fencing, result.Node)
 	c.Fenced = append(c.Fenced, result)
-	v := c.Member(cluster.NodeID(result.Node))
-	c.Trace("%s has tried to fence %s: %v", d.m.Name, v.Name, result.Err)
-	reset := slices.ContainsFunc(v.watchdogs, func(w *watchdog) bool { return w.boot == boot && v.expired(w) })
-	sameBoot := boot != 0 && v.Host.Boot() == boot
+	victim := c.Member(cluster.NodeID(result.Node))
+	c.Trace("%s has tried to fence %s: %v", d.m.Name, victim.Name, result.Err)
+	reset := slices.ContainsFunc(victim.watchdogs, func(w *watchdog) bool {
+		return w.boot == boot && victim.expired(w)
+	})
+	sameBoot := boot != 0 && victim.Host.Boot() == boot // With 0, the victim has never had quorum.
 	stillRuns := sameBoot && !reset
 	if result.Err == nil && stillRuns {
-		c.Violate("safety rule: %s says that %s is fenced, but it runs", d.m.Name, v.Name)
+		c.Violate("safety rule: %s says that %s is fenced, but it runs", d.m.Name, victim.Name)
 	}
 }

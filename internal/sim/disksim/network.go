@@ -10,13 +10,15 @@ import (
 // This file simulates the network between a node and its clients, and checks one rule. If the cluster splits, and
 // clients cannot reach the master of the quorum disk, that master must give the disk up to a side that they can reach.
 
-// Watch lets the node's next daemon look at its network, which may have a router that answers.
+// Watch makes the node's next daemon monitor the network to the clients; Daemon.looks is true for such a daemon.
+// router says whether that network has a router that answers.
 func (m *Member) Watch(router bool) {
 	m.Network, m.hasRouter = &quorumdisk.Network{}, router
 	m.Reconnect()
 }
 
-// Disconnect cuts the node off from its clients. It leaves the ring alone.
+// Disconnect cuts the node off from its clients, but not from the other nodes. With keepsLink, the interface stays up,
+// and only the silence of a router can reveal the fault.
 func (m *Member) Disconnect(keepsLink bool) {
 	m.c.Trace("%s is cut off from its clients; it keeps its link: %v", m.Name, keepsLink)
 	if m.Network != nil {
@@ -50,6 +52,7 @@ func (m *Member) checkReach() {
 		m.withholdsSince = 0
 	case m.withholdsSince == 0:
 		m.withholdsSince = now
+	// RebootDelay is the token timeout.
 	case now > m.withholdsSince+m.Setup.RebootDelay+yieldCycles*m.Setup.Interval:
 		m.c.Violate("%s has kept the disk for %v, although clients can reach only another side",
 			m.Name, now-m.withholdsSince)
@@ -77,9 +80,10 @@ func (m *Member) withholdsDisk() bool {
 		return false
 	}
 	_, ring := m.c.Sim.Ring(m.ID)
-	votes, better := m.Setup.Votes, false
+	// Add the votes of the nodes that clients can reach to those of the disk.
+	votes, anyReachable := m.Setup.Votes, false
 	for _, o := range m.c.Members {
-		other := o.Host.Daemon()
+		other := o.Host.Daemon() // It is not nil, because Faulty counts a missing daemon as a fault.
 		if !o.Host.Executes() {
 			return false
 		}
@@ -89,9 +93,10 @@ func (m *Member) withholdsDisk() bool {
 		if slices.Contains(ring, o.ID) {
 			return false // The services can move there.
 		}
+		// A router that has never answered this daemon escapes knowsOfCut, but the node is cut off all the same.
 		if o.Network.Router == o.hasRouter && other.Report().State == quorumdisk.StateRunning {
-			votes, better = votes+m.Setup.NodeVotes[o.ID], true
+			votes, anyReachable = votes+m.Setup.NodeVotes[o.ID], true
 		}
 	}
-	return better && votes >= m.Setup.Quorum
+	return anyReachable && votes >= m.Setup.Quorum
 }

@@ -1,3 +1,7 @@
+// This file simulates the watchdog of qdiskd, and checks that it is fed and expires only when it should. A Member is a
+// node, a Daemon is one run of its qdiskd, and the engine is its corosync. All times count from the start of the
+// simulation. To feed a watchdog is to restart its timeout.
+
 package disksim
 
 import (
@@ -21,6 +25,7 @@ const watchdogCheckInterval = 250 * time.Millisecond
 //   - The watchdog does not reset a node whose daemon had time to see a quorum of nodes (see resetIfExpired).
 type watchdog struct {
 	armed bool
+	// boot identifies the boot of the machine in which it was armed.
 	boot  uint64
 	fedAt time.Duration
 	// wroteAt is when a heartbeat last reached the disk. quorateAt is when the nodes last had quorum.
@@ -32,7 +37,8 @@ type watchdog struct {
 
 // arm starts the watchdog, if there is one.
 func (d *Daemon) arm() {
-	if now := d.m.c.Sim.Now(); d.m.Setup.Watchdog > 0 {
+	now := d.m.c.Sim.Now()
+	if d.m.Setup.Watchdog > 0 {
 		d.watchdog = watchdog{armed: true, boot: d.m.Host.Boot(), fedAt: now, wroteAt: now, quorumHiddenAt: now}
 		d.m.watchdogs = append(d.m.watchdogs, &d.watchdog)
 		d.resetIfExpired()
@@ -70,10 +76,11 @@ func (d *Daemon) recordActualState() {
 	if quorate {
 		w.quorateAt = now
 	}
-	// A disk that is slow or was gone may take two cycles to be missed. The proof gets two more.
+	// The daemon must have seen a quorum that has been visible for four cycles. It may need two to notice that the
+	// disk is slow or gone, and gets two more to prove the quorum.
 	const cycles = 4
-	known, _ := m.votes() // not while a new ring waits for the disk
-	visible := quorate && known && d.answers() && !m.lacksObserver()
+	engineQuorate, _ := m.votes() // It is false while a new membership waits for qdiskd.
+	visible := quorate && engineQuorate && d.answers() && !m.lacksObserver()
 	switch {
 	case !visible:
 		w.quorumHiddenAt = now
@@ -82,7 +89,8 @@ func (d *Daemon) recordActualState() {
 	}
 }
 
-// answers reports whether the daemon gets messages now, and can answer them.
+// answers reports whether the daemon gets messages now, and can answer them. A machine that has just been thawed
+// (Woke) gets a moment to catch up.
 func (d *Daemon) answers() bool {
 	return d.process.Alive() && !d.stopped && d.m.c.Sim.Now() >= d.m.engineHangsUntil && !d.m.Host.Woke()
 }
@@ -93,15 +101,19 @@ func (m *Member) lacksObserver() bool {
 	if !m.Setup.Fencing || !config.QuorumNeedsAll(m.Setup.NodeVotes[:], m.Setup.Quorum) {
 		return false
 	}
-	return slices.ContainsFunc(m.c.Members, func(o *Member) bool {
-		d := o.Host.Daemon()
-		return slices.ContainsFunc(o.watchdogs, func(w *watchdog) bool {
-			if !w.armed || w.boot != o.Host.Boot() {
-				return false
-			}
-			orphaned := d == nil || w != &d.watchdog
-			return orphaned || !d.answers()
-		})
+	return slices.ContainsFunc(m.c.Members, (*Member).hasUnattendedWatchdog)
+}
+
+// hasUnattendedWatchdog reports whether a watchdog of the present boot is armed, and the daemon that has armed it is
+// gone or does not answer.
+func (m *Member) hasUnattendedWatchdog() bool {
+	d := m.Host.Daemon()
+	return slices.ContainsFunc(m.watchdogs, func(w *watchdog) bool {
+		if !w.armed || w.boot != m.Host.Boot() {
+			return false
+		}
+		orphaned := d == nil || w != &d.watchdog
+		return orphaned || !d.answers()
 	})
 }
 
@@ -109,7 +121,8 @@ func (m *Member) lacksObserver() bool {
 func (d *Daemon) feed() {
 	m, w, now := d.m, &d.watchdog, d.m.c.Sim.Now()
 	d.recordActualState()
-	// During a pause of the storage, a lease may feed it.
+	// If cluster.conf lets the storage pause for MaxPause, the daemon may go on feeding under a lease. The check
+	// allows that for the pause, and twice the time after which a silent node is evicted.
 	longestLease := m.Setup.MaxPause + 2*m.Setup.Interval*time.Duration(m.Setup.TKO)
 	leased := m.Setup.MaxPause > 0 && now-w.wroteAt <= longestLease
 	// With fence_qdisk, the renewal of the fence block may come between the heartbeat and the feeding.
@@ -144,16 +157,19 @@ func (d *Daemon) whenEngineAnswers(do func()) {
 	d.run(do)
 }
 
-// NodeQuorum asks the engine. The answer is old if it is delayed.
+// NodeQuorum reads at once whether the nodes have quorum, and calls done when the engine answers. If the engine hangs,
+// the answer is therefore out of date.
 func (d *Daemon) NodeQuorum(_ time.Duration, done func(bool, error)) {
 	st, err := d.engine.Status(context.Background())
-	d.process.After(time.Millisecond, func() { d.whenEngineAnswers(func() { done(quorumdisk.NodeQuorum(st), err) }) })
+	answer := func() { done(quorumdisk.NodeQuorum(st), err) }
+	d.process.After(time.Millisecond, func() { d.whenEngineAnswers(answer) })
 }
 
-// cutDiskForAll takes the disk from all nodes for longer than a watchdog waits. An engine may hang meanwhile.
+// cutDiskForAll takes the disk from all nodes for longer than a watchdog waits. In a third of the cases, the engine
+// of m hangs meanwhile, unless the phase of faults is over by then.
 func (c *Cluster) cutDiskForAll(m *Member) {
 	upTo := func(d time.Duration) time.Duration { return time.Duration(c.Rand.Int64N(int64(d))) }
-	path, timeout := PathFails+Path(c.Rand.IntN(2)), m.Setup.Watchdog
+	path, timeout := PathFails+Path(c.Rand.IntN(2)), m.Setup.Watchdog // path is PathFails or PathHangs.
 	c.Trace("all lose their way to the disk for long: %s", path)
 	c.SetAllPaths(path)
 	c.Sim.After(timeout+upTo(2*timeout), func() { c.SetAllPaths(PathGood) })

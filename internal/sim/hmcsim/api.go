@@ -17,6 +17,9 @@ import (
 // This file answers the HMC's Web Services API. A client logs on and gets a session. It then lists machines (CPCs) and
 // their partitions (LPARs), and starts operations on partitions. Each operation is a job that the client polls. An
 // error has an HTTP status and the API's numeric reason code.
+//
+// A machine in DPM mode has the operations start and stop, and one in classic mode has all the others. An operation is
+// also called a task. h.happens reports whether an injected fault is due, and uses it up.
 
 // Limits of our own choice.
 const (
@@ -155,6 +158,7 @@ func (h *HMC) logOn(c *call) answer {
 		"api-major-version": 4, "api-minor-version": 1}}
 }
 
+// sees reports whether a user has access to a partition. A user without a list of objects sees all of them.
 func (u *User) sees(l *lpar) bool { return len(u.Objects) == 0 || slices.Contains(u.Objects, l.plug()) }
 
 // get answers with a machine, a partition, or a list of them.
@@ -175,7 +179,7 @@ func (h *HMC) get(c *call) answer {
 		}
 	}
 	path := c.URL.Path
-	if list, ok := lists[path]; ok {
+	if list, ok := lists[path]; ok { // The answer has the list under the last element of its path.
 		filter, err := regexp.Compile("^(?:" + cmp.Or(c.URL.Query().Get("name"), ".*") + ")$")
 		if err != nil {
 			return refuse(http.StatusBadRequest, 14, "The name is not a regular expression.")
@@ -199,25 +203,28 @@ func (h *HMC) operate(c *call) answer {
 		return notFound()
 	}
 	l := h.lpars[i]
+	// In classic mode, a partition with a running operating system is changed only by force. In DPM mode, a partition
+	// that is active cannot be started, and one that is not cannot be stopped.
 	needsForce := !l.cpc.DPM && l.loaded && !l.paused
+	alreadyDone := l.cpc.DPM && l.activated == (task == "start")
 	h.counts.Operations++
 	switch {
 	case !slices.Contains(c.user.Tasks, task):
 		return refuse(http.StatusForbidden, 1, "The user does not have the permission for this task.")
-	case !l.cpc.lost.IsZero():
+	case !l.cpc.lost.IsZero(): // The HMC has lost its link to the machine.
 		return refuse(http.StatusConflict, 6, "The state of the CPC does not allow the operation.")
 	case l.task != "" || h.happens(faultBusy):
 		return refuse(http.StatusConflict, 2, "The partition is busy with another operation.")
-	case l.cpc.DPM && l.activated == (task == "start"), needsForce && !c.body.Force:
+	case alreadyDone, needsForce && !c.body.Force:
 		return refuse(http.StatusConflict, 1, "The state of the partition does not allow the operation.")
 	case h.ctx.Err() != nil:
 		return refuse(http.StatusServiceUnavailable, 3, "The HMC takes no more jobs.")
 	}
 	h.lastJob++
-	delete(h.jobs, jobURI(h.lastJob-maxJobs)) // The Python agent removes none.
+	delete(h.jobs, jobURI(h.lastJob-maxJobs)) // Some clients never delete their jobs, so the oldest one is dropped.
 	uri, j := jobURI(h.lastJob), &job{c.user, object{"status": "running"}}
 	h.jobs[uri] = j
-	h.begin(l, task)
+	h.begin(l, task) // This reserves the partition until work ends.
 	fails, lies := h.happens(faultJobFails), h.happens(faultJobLies)
 	h.running.Go(func() { h.work(j, l, fails, lies) })
 	c.lost = h.happens(faultLostAnswer)
@@ -231,19 +238,20 @@ func (c *cpc) has(task string) bool {
 	return slices.Contains(Tasks(), task) && c.DPM == (task == "start" || task == "stop")
 }
 
-// work runs a job. One that fails or lies changes nothing.
+// work runs a job. With fails, the job reports an error, and with lies it reports success. It changes nothing in
+// either case.
 func (h *HMC) work(j *job, l *lpar, fails, lies bool) {
 	err := h.clock.Sleep(h.ctx, h.cfg.JobTime)
 	if fails {
 		err = errors.New("the support element reports a failure")
 	}
-	idle := err != nil || lies
-	if !idle {
+	skipped := err != nil || lies
+	if !skipped {
 		err = h.finish(h.ctx, l)
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if idle {
+	if skipped { // Otherwise finish has ended the reservation.
 		h.release(l)
 	}
 	j.body = object{"status": "complete", "job-status-code": http.StatusNoContent}
@@ -253,6 +261,7 @@ func (h *HMC) work(j *job, l *lpar, fails, lies bool) {
 	}
 }
 
+// serveJob shows a job to the user who has started it, or deletes it once it is complete.
 func (h *HMC) serveJob(c *call) answer {
 	j := h.jobs[c.URL.Path]
 	switch {

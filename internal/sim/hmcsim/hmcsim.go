@@ -5,6 +5,9 @@
 //	api.go       answers clients
 //	operator.go  has what a person or a fault does
 //
+// A machine is called a CPC, and a partition an LPAR. In classic mode a partition is activated, and then loaded with
+// an operating system. In DPM mode one start does both, and the statuses have other names.
+//
 // Sources: IBM's client zhmcclient, and runs of the Python fence_ibmz. None of it has met a real HMC.
 package hmcsim
 
@@ -142,6 +145,7 @@ type HMC struct {
 
 type cpc struct {
 	CPC
+	// status is "" while the machine has its normal one.
 	uri, status string
 	// lost is when the HMC lost its link to the machine. It is zero while there is one.
 	lost time.Time
@@ -154,7 +158,7 @@ type lpar struct {
 	activated, loaded, paused bool
 	// task is the operation under way, or "".
 	task string
-	// forced takes the place of the true status, unless it is "".
+	// forced is a status that the operator has set. It hides the true one until the next task succeeds, or is "".
 	forced string
 	// history has the statuses, oldest first. It is never empty.
 	history []change
@@ -185,6 +189,7 @@ func New(cfg Config, clock platform.Clock, contents Contents) *HMC {
 
 // Close ends the jobs, and waits for them.
 func (h *HMC) Close() {
+	// Jobs begin with mu held, and only while ctx has not ended. So none can be added during the wait.
 	h.mu.Lock()
 	h.cancel()
 	h.mu.Unlock()
@@ -258,7 +263,7 @@ func (h *HMC) trimHistory(l *lpar) {
 	}
 }
 
-// note records the status of a partition after a change.
+// note records the status of a partition after a change. It is called with mu held.
 func (h *HMC) note(l *lpar) {
 	h.trimHistory(l)
 	l.history = append(l.history, change{h.clock.Now(), l.status()})
@@ -287,6 +292,8 @@ func (h *HMC) release(l *lpar) { h.begin(l, "") }
 
 // finish does the task that begin has reserved a partition for. It is called without mu.
 func (h *HMC) finish(ctx context.Context, l *lpar) error {
+	// The effects run without the lock, because they may call SetMember. So the task is worked out on a copy, which
+	// takes effect only if they all succeed.
 	h.mu.Lock()
 	next := *l
 	h.mu.Unlock()
@@ -321,7 +328,8 @@ func (l *lpar) plan() (effects []Effect, err error) {
 		}
 		return []Effect{Thaw}, nil
 	}
-	// A z/VM system that has ended by itself may have left guests whose hooks still run.
+	// Every other task ends what runs in the partition. A z/VM system gets the Kill even if it has ended by itself,
+	// because its guests may still be running: it is the Kill that runs their logoff hooks in smapid.
 	if l.loaded || l.Member != "" {
 		effects = []Effect{Kill}
 	}

@@ -1,3 +1,7 @@
+// This file lets a test act on the simulated Hardware Management Console (HMC) as an operator would, inject faults,
+// and read the true state. A CPC is a machine, and an LPAR is one of its partitions. A task, such as "activate",
+// changes the state of a partition. A code such as 409.2 is an HTTP status with the HMC's reason code.
+
 package hmcsim
 
 import (
@@ -45,13 +49,14 @@ type Command struct {
 // Do carries out a command at once, and returns when it has had its effect.
 func (h *HMC) Do(ctx context.Context, c Command) error {
 	l, err := h.accept(c)
-	if l == nil {
+	if l == nil { // The command has failed, or is complete.
 		return err
 	}
 	return h.finish(ctx, l)
 }
 
-// accept does the part of a command that needs mu. It returns the partition if that has a task now.
+// accept does the part of a command that needs mu. If the command is a task, it reserves the partition and
+// returns it, and the caller must call finish. Otherwise the partition is nil.
 func (h *HMC) accept(c Command) (*lpar, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -62,8 +67,9 @@ func (h *HMC) accept(c Command) (*lpar, error) {
 		h.faults[c.Target]++
 		return nil, nil
 	}
-	if i := slices.IndexFunc(h.cpcs, func(m *cpc) bool { return m.Name == c.Target }); i >= 0 && c.Do == "status" {
-		h.setCPC(h.cpcs[i], c.Status)
+	machine := slices.IndexFunc(h.cpcs, func(m *cpc) bool { return m.Name == c.Target })
+	if machine >= 0 && c.Do == "status" {
+		h.setCPC(h.cpcs[machine], c.Status)
 		return nil, nil
 	}
 	i := slices.IndexFunc(h.lpars, func(l *lpar) bool { return l.plug() == c.Target })
@@ -86,10 +92,12 @@ func (h *HMC) accept(c Command) (*lpar, error) {
 	}
 }
 
-// setCPC sets the status of a machine. Two statuses mean that the HMC has lost its link to it.
+// setCPC sets the status of a machine. Two statuses mean that the HMC has lost its link to it. Clients then keep
+// seeing the statuses that its partitions had at that time. It is called with mu held.
 func (h *HMC) setCPC(m *cpc, status string) {
+	// Clients see the oldest status in the history of a partition. Bring that up to date before m.lost changes.
 	for _, l := range h.lpars {
-		h.trimHistory(l) // Clients go on to see the present status.
+		h.trimHistory(l)
 	}
 	m.status = status
 	switch {
@@ -134,10 +142,12 @@ type PartitionStatus struct {
 func (h *HMC) Status() Status {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.expire()
+	h.expire() // Sessions that have timed out must not be counted.
 	s := Status{Partitions: []PartitionStatus{}, Sessions: len(h.sessions), Jobs: len(h.jobs), Counts: h.counts}
 	for _, l := range h.lpars {
-		s.Partitions = append(s.Partitions, PartitionStatus{l.plug(), h.shown(l), l.cpc.shown(), l.loaded, l.Member})
+		s.Partitions = append(s.Partitions, PartitionStatus{
+			Name: l.plug(), Status: h.shown(l), CPCStatus: l.cpc.shown(), Loaded: l.loaded, Member: l.Member,
+		})
 	}
 	return s
 }

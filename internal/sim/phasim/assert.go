@@ -7,7 +7,14 @@ import (
 	"github.com/haobox/haobox/internal/ksys"
 )
 
-// Holds reports whether an expression of "phasim assert" is true of w.
+// Holds reports whether an expression of "phasim assert" is true of the simulated cluster w. The forms are:
+//
+//	leader=NODE      NODE is the group leader; in a split cluster, that of the first part
+//	group=NODE       the resource group of KSYS is online on NODE
+//	vmr:NODE=STATE   the KSYS daemon (IBM.VMR) on NODE is in STATE
+//	up:NODE=yes|no   NODE is running, or is not
+//
+// An expression about an unknown node is false. Any other form is an error.
 func Holds(w *World, expr string) (bool, error) {
 	key, want, ok := strings.Cut(expr, "=")
 	what, node, _ := strings.Cut(key, ":")
@@ -23,10 +30,8 @@ func Holds(w *World, expr string) (bool, error) {
 		return w.Placed(ksys.ResourceGroup, want) == "ONLINE", nil
 	case what == "vmr" && node != "":
 		return n != nil && n.VMR().State == want, nil
-	case what == "up" && node != "":
-		if yesOrNo {
-			return n != nil && n.Up == (want == "yes"), nil
-		}
+	case what == "up" && node != "" && yesOrNo:
+		return n != nil && n.Up == (want == "yes"), nil
 	}
 	return false, unknownExpression(expr)
 }

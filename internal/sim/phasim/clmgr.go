@@ -14,6 +14,11 @@ import (
 // This file simulates clmgr, the command that configures and starts a PowerHA cluster. Its output follows the
 // transcripts of the paper, where there are any. "The paper" is IBM's "Achieving KSYS high availability through IBM
 // PowerHA".
+//
+// n is always the node on which the command runs. World.Node finds a node by its host name, and World.member by its
+// name in PowerHA. A cluster has the TYPE NSC (standard, without sites) or LC (linked, with sites). Its repository is
+// a shared disk for PowerHA's own use. World.Peer is the peer domain of RSCT, the layer below PowerHA that elects a
+// leader.
 
 // The times of the long commands. Our choice: of the order of the paper's
 // transcripts, so that progress has something to show.
@@ -34,7 +39,7 @@ var (
 		"resource_group", "file_collection"}
 )
 
-// expand returns the only word that s begins.
+// expand returns the word that s abbreviates, or "" if there is none, or more than one.
 func expand(s string, words []string) string {
 	s = strings.ToLower(s)
 	if word, ok := map[string]string{"q": "query", "cl": "cluster", "rg": "resource_group"}[s]; ok {
@@ -59,6 +64,7 @@ func clmgrError(format string, args ...any) Answer {
 	return Answer{Stderr: "ERROR: " + fmt.Sprintf(format, args...) + "\n", Code: 1}
 }
 
+// clmgr answers "clmgr ACTION CLASS [NAME] [ATTRIBUTE=value ...]".
 func (w *World) clmgr(c Call, n *Node, args []string) Answer {
 	if len(args) < 2 {
 		return clmgrError("missing action or class.")
@@ -119,10 +125,12 @@ func (w *World) queryNode(name string) Answer {
 	return Answer{Stdout: quoted([]Attr{{"NAME", name}, {"HOSTNAME", w.FQDN(n)}, {"COMMPATH", w.FQDN(n)}})}
 }
 
-// isFree reports whether a disk is free on node m. clmgr runs on n, so a name such
-// as hdisk5 means the disk that has it there.
-func isFree(disk string, n, m *Node) bool {
-	return m.disk(cmp.Or(n.disk(disk).PVID, disk)).VG == "None"
+// isFree reports whether node has a disk, and that is in no volume group. clmgr runs on n, so a name such as hdisk5
+// means the disk that has it there. Its PVID is the same on all nodes. Node.disk returns an empty Disk for an unknown
+// one.
+func isFree(disk string, n, node *Node) bool {
+	pvid := cmp.Or(n.disk(disk).PVID, disk)
+	return node.disk(pvid).VG == "None"
 }
 
 func get(attrs []Attr, key string) string {
@@ -265,7 +273,7 @@ func (w *World) newClusterText(disk Disk, heartbeat string) string {
 		"Cluster IP Address: None\n\n"+
 		"There are %d node(s) and 1 network(s) defined\n",
 		name, kind, title(w.Cluster.Heartbeat), repository, len(nodes))
-	for i, m := range nodes {
+	for i, m := range nodes { // The addresses are only for show.
 		fmt.Fprintf(&b, "\nNODE %s:\n    Network net_ether_01\n    %s 10.40.0.%d\n", m, m, 57+i)
 	}
 	b.WriteString("\nNo resource groups defined\n\n" +
@@ -394,8 +402,8 @@ func (w *World) online(attrs []Attr) Answer {
 	return Answer{Stdout: b.String(), Took: onlineTime}
 }
 
-// startGroups puts each group that runs nowhere on the leader. Only the event
-// loop calls the scripts; without one a group is online at once.
+// startGroups puts each group that runs nowhere on the leader. It calls no start script, so the group is online at
+// once. Parts are the halves of a split peer domain, and without a split there is exactly one.
 func (w *World) startGroups() {
 	for _, g := range w.Groups {
 		if !slices.ContainsFunc(g.Nodes, func(p Placement) bool { return p.State != "OFFLINE" }) {

@@ -14,7 +14,8 @@ import (
 
 // This file simulates the AIX commands that the KSYS scripts call: those of SRC (the manager of daemons), RSCT (the
 // peer domain) and PowerHA. Exec applies the injected faults, and then runs the command against the World. "The paper"
-// is IBM's "Achieving KSYS high availability through IBM PowerHA".
+// is IBM's "Achieving KSYS high availability through IBM PowerHA". w.has(n, "clcomd down") and the like report whether
+// the fault with that name has been injected on a node. CAA (Cluster Aware AIX) is the layer below PowerHA and RSCT.
 
 // Names are the commands that are simulated.
 func Names() []string {
@@ -69,9 +70,11 @@ func (w *World) Exec(c Call) Answer {
 		return Answer{Code: codeMissing}
 	}
 	name := path.Base(c.Argv[0])
+	// A fault of a command is "NAME slow [SECONDS]", "NAME missing", "NAME timeout", "NAME garbage" or "NAME rc CODE".
 	slow := time.Duration(0)
 	if v, ok := w.faultOf(n, "cmd", name+" slow"); ok {
-		slow = time.Duration(seconds(v, 5000)) * time.Millisecond
+		const defaultMillis = 5000
+		slow = time.Duration(seconds(v, defaultMillis)) * time.Millisecond // seconds converts to milliseconds.
 	} else if v, ok := w.faultOf(n, "cmd", name); ok {
 		switch {
 		case v == "missing":
@@ -81,7 +84,7 @@ func (w *World) Exec(c Call) Answer {
 		case v == "garbage":
 			return Answer{Stdout: "\x00\xff 0513 ??? \x1b[2J\nSubsystem\n", Took: commandTime}
 		case strings.HasPrefix(v, "rc "):
-			code, _ := strconv.Atoi(v[3:])
+			code, _ := strconv.Atoi(strings.TrimPrefix(v, "rc "))
 			return Answer{Code: code, Took: commandTime}
 		}
 	}
@@ -182,6 +185,7 @@ func (w *World) lssrc(n *Node, args []string) Answer {
 	return Answer{Stdout: out}
 }
 
+// longStatus is "lssrc -ls NAME", which asks the subsystem itself for its status.
 func (w *World) longStatus(n *Node, name string) Answer {
 	s := n.subsystem(name)
 	if s == nil {
@@ -238,7 +242,7 @@ func (w *World) startstop(n *Node, verb string, args []string) Answer {
 		return w.startSubsystem(s)
 	}
 	if name == ksys.DaemonName && w.hung(n) {
-		// It takes no request and ignores SIGTERM.
+		// A hung daemon takes no request and ignores SIGTERM. Only "stopsrc -c" ends it, by a kill after killDelay.
 		if !slices.Contains(args, "-c") {
 			return Answer{Hang: true}
 		}
@@ -249,8 +253,8 @@ func (w *World) startstop(n *Node, verb string, args []string) Answer {
 	return w.stopSubsystem(s, slices.Contains(args, "-f") || slices.Contains(args, "-c"))
 }
 
-// dashes31 is the line of dashes around a node's name in clcmd's output.
-const dashes31 = "-------------------------------\n"
+// clcmdRule is the line of dashes around a node's name in clcmd's output.
+const clcmdRule = "-------------------------------\n"
 
 // clcmd runs a command on every node of the cluster that is up and can be
 // reached, the last node first as in the paper's figures. It goes through
@@ -271,7 +275,7 @@ func (w *World) clcmd(c Call, n *Node, args []string) Answer {
 		if one.Hang {
 			return Answer{Hang: true}
 		}
-		a.Stdout += "\n" + dashes31 + "NODE " + w.FQDN(m) + "\n" + dashes31 + one.Stdout + one.Stderr
+		a.Stdout += "\n" + clcmdRule + "NODE " + w.FQDN(m) + "\n" + clcmdRule + one.Stdout + one.Stderr
 		a.Code = max(a.Code, one.Code)
 	}
 	return a
@@ -292,8 +296,8 @@ func (w *World) clrsh(c Call, n *Node, args []string) Answer {
 	return w.Exec(Call{Node: m.Name, Argv: args[1:], Scope: c.Scope, Files: c.Files})
 }
 
-// dashes77 is the line of dashes of clRGinfo; its length is an assumption.
-const dashes77 = "-----------------------------------------------------------------------------\n"
+// clRGinfoRule is the line of dashes of clRGinfo; its length is an assumption.
+const clRGinfoRule = "-----------------------------------------------------------------------------\n"
 
 func (w *World) clRGinfo(n *Node, args []string) Answer {
 	if w.Cluster == nil || !strings.HasPrefix(n.Manager, "ST_") {
@@ -314,9 +318,9 @@ func (w *World) clRGinfo(n *Node, args []string) Answer {
 	row := func(group, state, node string) {
 		b.WriteString(strings.TrimRight(fmt.Sprintf("%-28s %-16s %-14s", group, state, node), " ") + "\n")
 	}
-	b.WriteString(dashes77)
+	b.WriteString(clRGinfoRule)
 	row("Group Name", "State", "Node")
-	b.WriteString(dashes77)
+	b.WriteString(clRGinfoRule)
 	for _, g := range w.Groups {
 		name := g.Name
 		for _, p := range g.Nodes {
@@ -366,7 +370,7 @@ func (w *World) chrsrc(c Call, n *Node, args []string) Answer {
 	switch {
 	case !slices.Equal(args, []string{"-c", "IBM.VMR_SITE", "ClusterType=HA"}):
 		return Answer{Stderr: "chrsrc: 2612-001 bad arguments\n", Code: 1}
-	case c.Scope != "2":
+	case c.Scope != "2": // 2 selects the peer domain.
 		return Answer{Stderr: "chrsrc: 2612-024 Could not authenticate user.\n", Code: 1}
 	case w.LeaderOf(n) != n.Name:
 		return Answer{Stderr: "chrsrc: 2645-300 the change is accepted on the group leader only\n", Code: 1}

@@ -21,6 +21,8 @@ import (
 // This file keeps a World in a folder, so that real processes can share one simulation. The simulated commands are
 // links to haobox in that folder. Each process locks the state file, loads the World, changes it and saves it
 // (Dir.With). Special exit statuses tell the caller that a command is missing or hangs, or that its node is down.
+//
+// The World is a simulated AIX cluster with PowerHA. Its time (World.Now) is virtual, and counts milliseconds.
 
 // The environment of the simulated commands. Only they and phasim read it.
 const (
@@ -66,8 +68,7 @@ func OpenDir(env platform.Env, open Opener, dir string, speed float64) (*Dir, er
 	return &Dir{Path: dir, FS: env.FS, Clock: env.Clock, Speed: speed, store: store}, nil
 }
 
-// With calls f with exclusive access to the World, across processes, and saves f's
-// changes.
+// With calls f with exclusive access to the World, across processes. It saves the World even if f fails.
 func (d *Dir) With(f func(w *World) error) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -84,9 +85,10 @@ func (d *Dir) With(f func(w *World) error) error {
 	if err != nil {
 		return fmt.Errorf("read the simulation in %s (phasim init makes one): %w", d.Path, err)
 	}
-	if real := d.Clock.Now().UnixMilli(); d.Speed > 0 {
-		w.AdvanceTo(w.Now + int64(float64(max(real-w.Real, 0))*d.Speed))
-		w.Real = real
+	realNow := d.Clock.Now().UnixMilli()
+	if d.Speed > 0 { // The virtual time catches up with the real time that has passed since the last use.
+		w.AdvanceTo(w.Now + int64(float64(max(realNow-w.Real, 0))*d.Speed))
+		w.Real = realNow
 	}
 	ferr := f(w)
 	if len(w.Trace) > 0 {
@@ -111,6 +113,7 @@ func (d *Dir) save(w *World) error {
 	return d.FS.Rename(path.Join(d.Path, tmp), path.Join(d.Path, stateFile))
 }
 
+// lock takes the lock of the state file, and returns the function that releases it.
 func (d *Dir) lock() (func(), error) {
 	for began := d.Clock.Now(); ; {
 		release, err := d.store.Lock(stateLock, "")
@@ -209,15 +212,15 @@ func (d *Dir) NodeEnv(node string) []string {
 		d.mark(node)...)
 }
 
-// mark is the part of the environment that leads simulated commands here.
+// mark returns the environment variables by which a simulated command finds this folder and its node.
 func (d *Dir) mark(node string) []string {
 	return []string{EnvDir + "=" + d.Path, EnvNode + "=" + node,
 		EnvSpeed + "=" + strconv.FormatFloat(d.Speed, 'g', -1, 64)}
 }
 
-// Machine is a node as the programs for KSYS nodes see it: env and m with the
-// World's clock, the node's files and the simulated commands and faults. It returns an error if the node is unknown or
-// down, or the World cannot be read. The other results must not be used then.
+// Machine returns copies of env and m that make a script of package ksys run on a simulated node: with the World's
+// clock, the node's files, and the simulated commands and faults. It returns an error if the node is unknown or down,
+// or the World cannot be read. The other results must not be used then.
 func (d *Dir) Machine(env platform.Env, m ksys.Machine, node string) (platform.Env, ksys.Machine, error) {
 	var boot string
 	err := d.With(func(w *World) error {
@@ -252,8 +255,8 @@ func (d *Dir) Machine(env platform.Env, m ksys.Machine, node string) (platform.E
 type clock struct {
 	dir  *Dir
 	node string
-	// jump is World.Jump at the first call of Now. Later jumps are hidden, because a real process measures intervals
-	// with a monotonic clock.
+	// jump is World.Jump, the simulated offset of the wall clock, at the first call of Now. Later jumps are hidden,
+	// because a real process measures intervals with a monotonic clock.
 	once sync.Once
 	jump time.Duration
 }
@@ -320,8 +323,8 @@ func (r *runner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, er
 	case codeMissing:
 		return platform.Result{ExitCode: -1}, fmt.Errorf("start %s: %w", cmd.Path, fs.ErrNotExist)
 	case codeDown:
-		return platform.Result{ExitCode: -1, Signal: 9}, nil
-	case hangCode:
+		return platform.Result{ExitCode: -1, Signal: 9}, nil // SIGKILL, as if the process had died with its node.
+	case hangCode: // The command would have got SIGTERM at its limit, so that much virtual time passes.
 		return platform.Result{ExitCode: -1, Signal: 15, TimedOut: true}, r.clock.Sleep(ctx, limit)
 	}
 	return res, nil

@@ -34,7 +34,7 @@ type Fault struct {
 	PID int `json:"pid,omitempty"`
 }
 
-// kinds are the injections: the words, and what may follow.
+// kinds lists the injections: the words that name each, and the form of its value. A value in brackets is optional.
 var kinds = []struct{ what, value string }{
 	{"node crash", ""}, {"node reboot", "seconds"},
 	{"vmr crash", ""}, {"vmr stuck-stopping", "[seconds]"}, {"vmr fail-start", "count"}, {"vmr flap", ""},
@@ -47,7 +47,7 @@ var kinds = []struct{ what, value string }{
 	{"fs readonly", ""}, {"fs full", ""}, {"clock jump", "seconds"},
 }
 
-// ParseInjection reads "WHAT [VALUE...]" for a node.
+// ParseInjection reads "WHAT [VALUE...]" for a node, or for "*", which means all nodes.
 func (w *World) ParseInjection(node string, words []string, after, lasting time.Duration) (Injection, error) {
 	text := strings.Join(words, " ")
 	if node != "*" && w.Node(node) == nil {
@@ -97,11 +97,12 @@ func (w *World) Inject(i Injection) {
 	w.apply(i)
 }
 
-// seconds is a value in milliseconds; def without one.
-func seconds(value string, def int64) int64 {
+// seconds parses a number of seconds, and returns it in milliseconds, the unit of the World's clock. It returns
+// defaultMillis if value is not a number.
+func seconds(value string, defaultMillis int64) int64 {
 	f, err := strconv.ParseFloat(value, 64)
 	if err != nil {
-		return def
+		return defaultMillis
 	}
 	return int64(f * 1000)
 }
@@ -109,7 +110,8 @@ func seconds(value string, def int64) int64 {
 // forever is later than any simulation.
 const forever = int64(1) << 50
 
-// apply carries out an injection.
+// apply carries out an injection on each node that it names. The kinds that affect the whole World return after the
+// first node.
 func (w *World) apply(i Injection) {
 	w.trace("inject %s %s", i.Node, strings.TrimSpace(i.What+" "+i.Value))
 	for _, n := range w.Nodes {
@@ -125,7 +127,8 @@ func (w *World) apply(i Injection) {
 		case "vmr crash", "vmr stuck-stopping", "vmr fail-start", "vmr flap", "vmr calm":
 			w.applyToDaemon(n, i)
 		case "vmr hang", "vmr spin", "vmr busy":
-			if pid := n.VMR().PID; pid != 0 {
+			pid := n.VMR().PID
+			if pid != 0 { // Such a fault needs a running daemon, and ends with that process.
 				w.fault(n.Name, i)
 				w.Faults[len(w.Faults)-1].PID = pid
 			}
@@ -160,7 +163,7 @@ func (w *World) applyToDaemon(n *Node, i Injection) {
 	switch i.What {
 	case "vmr crash":
 		if n.Up {
-			v.At = 0
+			v.At = 0 // Cancel the change of state that was due.
 			w.setState(v, stateDown)
 		}
 	case "vmr stuck-stopping":
@@ -172,11 +175,12 @@ func (w *World) applyToDaemon(n *Node, i Injection) {
 		if i.For > 0 {
 			w.Due = append(w.Due, Injection{At: w.Now + i.For, Node: n.Name, What: "vmr calm"})
 		}
-	case "vmr calm":
+	case "vmr calm": // It is not in kinds, because only "vmr flap" schedules it.
 		v.Flap = false
 	}
 }
 
+// fault records an injection as a Fault of a node.
 func (w *World) fault(node string, i Injection) {
 	until := int64(0)
 	if i.For > 0 {

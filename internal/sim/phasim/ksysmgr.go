@@ -1,6 +1,7 @@
-// This file simulates ksysmgr for the commands that docs/how-to/services/ksys.md lists. The paper shows none of their
-// output, so the texts are ours. What counts is the order: a command fails if something that it names has not been
-// added yet.
+// This file simulates ksysmgr, the command line of KSYS (the controller of IBM VM Recovery Manager), for the commands
+// that docs/how-to/services/ksys.md lists. They come from IBM's paper "Achieving KSYS high availability through IBM
+// PowerHA", which shows none of their output, so the texts are ours. What counts is the order: a command fails if
+// something that it names has not been added yet.
 
 package phasim
 
@@ -97,7 +98,8 @@ type ksysCommand struct {
 	run func(*ksysCall) (string, error)
 	// leaderOnly is set for changes, which only the running daemon of the group leader accepts.
 	leaderOnly bool
-	took       time.Duration
+	// took is the simulated time that a successful call takes.
+	took time.Duration
 }
 
 // ksysClasses are the classes that "ksysmgr query CLASS" lists.
@@ -167,7 +169,7 @@ func (w *World) ksysmgr(c Call, n *Node, args []string) Answer {
 	out, err := k.run(command, words[2:])
 	if err != nil {
 		refused := ksysError{code: ksysFailed}
-		errors.As(err, &refused)
+		errors.As(err, &refused) // Any other error leaves the status at ksysFailed.
 		return Answer{Stderr: "ERROR: " + err.Error() + "\n", Code: refused.code}
 	}
 	return Answer{Stdout: out, Took: command.took}
@@ -202,6 +204,7 @@ func (k *ksysCall) parse(syntax string, words []string) error {
 		given[key] = value
 	}
 	for word := range strings.FieldsSeq(syntax) {
+		// A word of the syntax looks like NAME, KEY=VALUE or KEY=A|B. It may end in ",...", and be in brackets.
 		key, choices, _ := strings.Cut(strings.TrimSuffix(strings.Trim(word, "[]"), ",..."), "=")
 		value := given[key]
 		delete(given, key)
@@ -227,7 +230,7 @@ func (k *ksysCall) checkLeader() error {
 	if _, err := k.cluster(); err != nil {
 		return err
 	}
-	if k.node.VMR().State != stateActive {
+	if k.node.VMR().State != stateActive { // VMR is the KSYS daemon.
 		return refusal(ksysFailed, "The %s daemon is not active", ksys.DaemonName)
 	}
 	if k.w.LeaderOf(k.node) != k.node.Name {
@@ -306,7 +309,7 @@ func (k *ksysCall) deleteCluster() (string, error) {
 		}
 	}
 	k.w.Ksys = KsysConfig{"snapshot": k.w.Ksys["snapshot"]}
-	if k.w.Cluster == nil {
+	if k.w.Cluster == nil { // There is no PowerHA cluster, so the peer domain was that of KSYS.
 		k.w.Peer = Peer{}
 	}
 	return k.done("removed"), nil

@@ -1,4 +1,10 @@
-// This file has the commands of ksysmgr that build a configuration: sites, HMCs, hosts and host groups.
+// This file simulates the commands of ksysmgr that build a configuration: sites, HMCs, hosts and host groups. ksysmgr
+// is the command line of KSYS, the controller of IBM's VM Recovery Manager. A host is a Power server, an HMC is the
+// console that manages it, and a VIOS is a partition that gives its virtual machines their disks.
+//
+// A ksysCall is one command "ksysmgr ACTION CLASS [NAME] [KEY=VALUE...]", and its methods return the command's output.
+// k.w is the simulated world, and k.w.Ksys has the configured objects by class and name. Each object is a map of its
+// attributes, so a change to an object that was looked up changes the configuration.
 
 package phasim
 
@@ -40,7 +46,8 @@ func (k *ksysCall) addSnapshot() (string, error) {
 
 // addSite adds the home site or the backup site of a cluster for disaster recovery.
 func (k *ksysCall) addSite() (string, error) {
-	if x, _ := k.cluster(); x.Type != "DR" {
+	ksysCluster, _ := k.cluster() // A cluster that cannot be read is not of type DR either.
+	if ksysCluster.Type != "DR" {
 		return "", refusal(ksysFailed, "Only a ksyscluster of type DR has sites")
 	}
 	if k.attrs["sitetype"] == "active" { // That is the word of older releases.
@@ -117,7 +124,7 @@ func (k *ksysCall) addHostGroup() (string, error) {
 		if disk != "" && !slices.Contains(free, disk) {
 			return "", refusal(ksysNotFound, "No free shared disk %s found", disk)
 		}
-		free = slices.DeleteFunc(free, func(d string) bool { return d == disk })
+		free = slices.DeleteFunc(free, func(d string) bool { return d == disk }) // The two disks must differ.
 	}
 	out, err := k.add()
 	if err != nil {
@@ -129,6 +136,8 @@ func (k *ksysCall) addHostGroup() (string, error) {
 	return out, nil
 }
 
+// deleteHostGroup removes a host group and frees its hosts. A test can make it fail with the injected fault "clmgr
+// fail", which it shares with the commands of clmgr.
 func (k *ksysCall) deleteHostGroup() (string, error) {
 	if _, ok := k.w.faultOf(k.node, "clmgr fail", "delete host_group"); ok {
 		return "", refusal(ksysFailed, "the host group is in use")
@@ -144,7 +153,7 @@ func (k *ksysCall) deleteHostGroup() (string, error) {
 	return k.done("removed"), nil
 }
 
-// manage is the actions manage and unmanage.
+// manage carries out the actions manage and unmanage for a comma-separated list of names.
 func (k *ksysCall) manage() (string, error) {
 	objects, err := k.w.Ksys.findAll(k.class, k.name)
 	if err != nil {
@@ -171,6 +180,7 @@ func (k *ksysCall) modifyVM() (string, error) {
 	return k.done("modified"), nil
 }
 
+// modifySystem replaces the global settings, which are kept as one object named KSYS.
 func (k *ksysCall) modifySystem() (string, error) {
 	k.name = "KSYS"
 	k.w.Ksys.put(k.class, k.name, k.attrs)
@@ -184,6 +194,7 @@ func (k *ksysCall) discover() (out string, err error) {
 	if err != nil {
 		return "", err
 	}
+	// A host names its site and its host group in attributes that are called like those classes.
 	hosts := config.where("host", k.class, k.name)
 	if len(hosts) == 0 {
 		return "", refusal(ksysFailed, "%s %s has no hosts", k.classTitle(), k.name)

@@ -1,3 +1,9 @@
+// This file plays the part of PowerHA, IBM's cluster manager for AIX, with real programs as its scripts. The World is
+// the simulated cluster, and its Now is the virtual time in milliseconds. A Dir keeps the World in a folder, so that
+// the scripts can share it. Dir.With locks and loads it, calls a function, and saves it.
+//
+// With a Dir.Speed of 0, virtual time jumps to whatever is due next. Otherwise it follows real time by that factor.
+
 package phasim
 
 import (
@@ -15,9 +21,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Loop is the event loop over programs: it calls the scripts of a Dir's nodes
-// as PowerHA would. One script runs at a time; what is due meanwhile happens
-// when the script lets the time pass.
+// Loop calls the scripts of a Dir's nodes as PowerHA would. One script runs at a time, and the events that become due
+// meanwhile are delivered after it has ended.
 type Loop struct {
 	Dir *Dir
 	Env platform.Env
@@ -28,12 +33,13 @@ type Loop struct {
 	// Calls has a line per script that ended, as Sim.Calls.
 	Calls []string
 
-	powerha PowerHA
-	timers  []SetTimer
-	known   map[string]bool
+	powerha PowerHA         // the state machine that decides which script runs
+	timers  []SetTimer      // those that it has set, and that are not due yet
+	known   map[string]bool // for each node, whether it was a member at the last look
 	lost    []lostNode
 }
 
+// lostNode is a node that has died, and the virtual time at which PowerHA will notice that.
 type lostNode struct {
 	name string
 	at   int64
@@ -43,7 +49,10 @@ type lostNode struct {
 // script takes well under a second.
 const scriptTimeout = 5 * time.Minute
 
-// Run runs until virtual second until, or until stop says so after an event.
+// pollPause is the real time between two looks at the World, if Dir.Speed is not 0.
+const pollPause = 10 * lockPause
+
+// Run runs for the number of virtual seconds in until, or until stop returns true. stop may be nil.
 func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) error {
 	l.known = map[string]bool{}
 	var up []string
@@ -72,7 +81,7 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 		next, done := end, false
 		err := l.Dir.With(func(w *World) error {
 			for _, t := range l.timers {
-				next = min(next, l.ms(w, t.At))
+				next = min(next, l.virtualMillis(w, t.At))
 			}
 			for _, n := range l.lost {
 				next = min(next, n.at)
@@ -94,7 +103,7 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 			return err
 		}
 		if l.Dir.Speed > 0 {
-			if err := l.Dir.Clock.Sleep(ctx, lockPause*10); err != nil {
+			if err := l.Dir.Clock.Sleep(ctx, pollPause); err != nil {
 				return err
 			}
 		}
@@ -104,15 +113,17 @@ func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) err
 	}
 }
 
-// ms is a time of the World's clock in its milliseconds.
-func (l *Loop) ms(w *World, t time.Time) int64 { return w.Now + t.Sub(w.Clock()).Milliseconds() }
+// virtualMillis converts a time of the World's clock to the scale of World.Now.
+func (l *Loop) virtualMillis(w *World, t time.Time) int64 {
+	return w.Now + t.Sub(w.Clock()).Milliseconds()
+}
 
-// deliverDue tells the manager what became due.
+// deliverDue tells PowerHA of the nodes that have joined, of the dead ones that it notices now, and of due timers.
 func (l *Loop) deliverDue(ctx context.Context) error {
 	var events []any
 	err := l.Dir.With(func(w *World) error {
 		for _, n := range w.Nodes {
-			joined := n.Up && n.Manager == "ST_STABLE"
+			joined := n.Up && n.Manager == "ST_STABLE" // This is the state of PowerHA's daemon on a member.
 			if l.known[n.Name] == joined {
 				continue
 			}
@@ -131,7 +142,7 @@ func (l *Loop) deliverDue(ctx context.Context) error {
 			return n.at <= w.Now
 		})
 		l.timers = slices.DeleteFunc(l.timers, func(t SetTimer) bool {
-			due := l.ms(w, t.At) <= w.Now
+			due := l.virtualMillis(w, t.At) <= w.Now
 			if due {
 				events = append(events, TimerDue{t.ID})
 			}
@@ -150,8 +161,7 @@ func (l *Loop) deliverDue(ctx context.Context) error {
 	return nil
 }
 
-// deliver gives the manager an event and carries out what it wants, a script's
-// result included.
+// deliver gives PowerHA an event, and carries out the actions that follow. The end of a script is a further event.
 func (l *Loop) deliver(ctx context.Context, ev any) error {
 	queue := []any{ev}
 	for len(queue) > 0 {
@@ -200,11 +210,12 @@ func (l *Loop) log(w *World, format string, args ...any) error {
 // died, because then no answer comes.
 func (l *Loop) script(ctx context.Context, r RunScript) (done ScriptDone, ended bool, err error) {
 	var began int64
+	var nodeUp bool
 	err = l.Dir.With(func(w *World) error {
-		ended, began = w.Node(r.Node).Up, w.Now
+		nodeUp, began = w.Node(r.Node).Up, w.Now
 		return nil
 	})
-	if err != nil || !ended {
+	if err != nil || !nodeUp {
 		return done, false, err
 	}
 	var out strings.Builder
@@ -218,20 +229,21 @@ func (l *Loop) script(ctx context.Context, r RunScript) (done ScriptDone, ended 
 	if res.TimedOut {
 		return done, false, errors.Join(ctx.Err(), fmt.Errorf("run %s on %s: it does not end", r.Script, r.Node))
 	}
-	done = ScriptDone{ID: r.ID, Code: res.ExitCode}
+	done, ended = ScriptDone{ID: r.ID, Code: res.ExitCode}, true
 	err = l.Dir.With(func(w *World) error {
 		n := w.Node(r.Node)
 		if !n.Up {
 			ended = false
 			return l.log(w, "%s %s gone with its node", r.Node, r.Script)
 		}
-		if took := time.Duration(w.Now-began) * time.Millisecond; r.Limit > 0 && took > r.Limit {
-			done.Code = codeDown
+		took := time.Duration(w.Now-began) * time.Millisecond
+		if r.Limit > 0 && took > r.Limit {
+			done.Code = codeDown // PowerHA would have killed it, and this is the status after SIGKILL.
 		}
 		l.Calls = append(l.Calls, fmt.Sprintf("%s %s %d", r.Node, r.Script, res.ExitCode))
 		text := ksys.FirstLine(out.String())
 		if l.Normalize {
-			// Process numbers and the like are in the details.
+			// The output is left out, because it has process IDs and the like, which differ from run to run.
 			return l.log(w, "%s %s rc=%d", r.Node, r.Script, res.ExitCode)
 		}
 		return l.log(w, "%s %s rc=%d %q", r.Node, r.Script, res.ExitCode, text)

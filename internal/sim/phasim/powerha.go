@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// This file models how PowerHA runs one resource group with the KSYS scripts:
+// This file models how PowerHA, IBM's cluster software for AIX, runs one resource group. The group's application is
+// KSYS, the controller of IBM's VM Recovery Manager, and four scripts start, stop and monitor it:
 //  1. To acquire the group, a node runs the startup monitor. If that fails, it runs the start script, and repeats the
 //     monitor until it succeeds or the stabilization interval ends.
 //  2. While the group is online, the long-running monitor runs at intervals. After a failure, the stop and start
@@ -15,11 +16,13 @@ import (
 // Settings are the parameters of the application monitors, as phaksyssetup
 // configures them.
 type Settings struct {
-	Interval      time.Duration
+	// Interval is the pause between two calls of the long-running monitor.
+	Interval time.Duration
+	// Stabilization is how long the application gets to come up, and the pause before it is first monitored.
 	Stabilization time.Duration
-	RestartCount  int
-	// Background: the event does not wait for the start script, and its exit
-	// status does not count.
+	// RestartCount is how often the application is restarted on a node before the group moves.
+	RestartCount int
+	// Background says that PowerHA does not wait for the start script, and ignores its exit status.
 	Background bool
 	// Repeat is the pause between two calls of the startup monitor within the
 	// stabilization interval. An assumption.
@@ -36,18 +39,17 @@ func DefaultSettings() Settings {
 	}
 }
 
-// RestartInterval is the time of stability that resets the restart counter.
+// RestartInterval is the time of stability that resets the restart counter. The formula, with its factor of 1.1, is
+// the default of PowerHA's command clmgr.
 func (s Settings) RestartInterval() time.Duration {
 	return time.Duration(s.RestartCount) * (s.Stabilization + s.Interval) * 11 / 10
 }
 
-// PowerHA is the part of it that carries one resource group: a core that
-// is told what happens and says what to run. It follows the table of events
-// and states in PowerHA's public documentation; where that is silent it is an
-// assumption: the startup monitor is not repeated for a restart that the
-// long-running monitor ordered, a group that no node could start stays in
-// ERROR until a node joins or an operator acts, and a failed stop is ERROR for
-// good.
+// PowerHA is a state machine for one resource group: Step takes an event, and returns the actions to carry out. It
+// follows the table of events and states in PowerHA's public documentation. Where that is silent, it assumes:
+//   - The startup monitor is not repeated for a restart that the long-running monitor has ordered.
+//   - A group that no node could start stays in ERROR until a node joins or an operator acts.
+//   - After a failed stop, the group stays in ERROR even if a node joins.
 type PowerHA struct {
 	Settings Settings
 	// Nodes in the order of the resource group's list.
@@ -74,26 +76,26 @@ type PowerHA struct {
 type groupState int
 
 const (
-	groupOffline groupState = iota
-	groupStartup            // startup monitor before the start script
-	groupStarting
-	groupConfirm // startup monitor after the start script
-	groupOnline  // between two calls of the long-running monitor
-	groupMonitor // during one
-	groupCleanup
-	groupRestart
-	groupReleasing
+	groupOffline   groupState = iota
+	groupStartup              // The startup monitor runs before the start script.
+	groupStarting             // The start script runs.
+	groupConfirm              // The startup monitor is repeated after the start script.
+	groupOnline               // The long-running monitor waits for its next call.
+	groupMonitor              // The long-running monitor runs.
+	groupCleanup              // The stop script runs for a restart.
+	groupRestart              // The start script runs for a restart.
+	groupReleasing            // The stop script runs before the group moves.
 	groupError
 )
 
 // The events of PowerHA.
 type (
-	// ClusterOnline starts the cluster services; Operator brings a group in
-	// ERROR online again.
+	// ClusterOnline starts the cluster services on the nodes Up.
 	ClusterOnline struct{ Up []string }
-	Operator      struct{}
-	// MoveGroup is an operator who moves the group to the next node; events
-	// that wait for a script are not interrupted.
+	// Operator is an operator who brings a group in ERROR online again.
+	Operator struct{}
+	// MoveGroup is an operator who moves the group to the next node. It is ignored unless the state is groupOnline or
+	// groupConfirm.
 	MoveGroup struct{}
 	// NodeJoined and NodeLost come when PowerHA has noticed.
 	NodeJoined struct{ Node string }
@@ -106,7 +108,7 @@ type (
 
 // The actions of PowerHA.
 type (
-	// RunScript runs a script on a node; Limit is when it is killed.
+	// RunScript runs a script on a node. It is killed after Limit, unless that is 0.
 	RunScript struct {
 		ID     int
 		Node   string
@@ -182,12 +184,14 @@ func (m *PowerHA) Step(now time.Time, ev any) []any {
 	return nil
 }
 
+// script returns the action that runs a script on the group's node, and makes it the awaited one.
 func (m *PowerHA) script(name string, limit time.Duration) RunScript {
 	m.ids++
 	m.run = m.ids
 	return RunScript{ID: m.ids, Node: m.node, Script: name, Limit: limit}
 }
 
+// wait returns the action that sets a timer, and makes it the awaited one.
 func (m *PowerHA) wait(at time.Time) SetTimer {
 	m.ids++
 	m.timer = m.ids
@@ -197,7 +201,7 @@ func (m *PowerHA) wait(at time.Time) SetTimer {
 // next acquires the group on the next node of the list that is up and was
 // not tried since the group was online, or leaves it in ERROR.
 func (m *PowerHA) next(now time.Time) []any {
-	start := slices.Index(m.Nodes, m.node) + 1
+	start := slices.Index(m.Nodes, m.node) + 1 // This is 0 if the group has no node.
 	for i := range m.Nodes {
 		n := m.Nodes[(start+i)%len(m.Nodes)]
 		if slices.Contains(m.up, n) && !slices.Contains(m.tried, n) {

@@ -15,6 +15,8 @@ import (
 
 // proc is a script that runs in a Sim. It is the machine that the script sees:
 // its clock, the commands that it runs and its state folder.
+//
+// The script is a coroutine. When it sleeps, it yields the duration to the Sim, which resumes it at that virtual time.
 type proc struct {
 	// Both are nil, and only complete the interfaces. The scripts call nothing but Now, Sleep and Run, which proc
 	// defines.
@@ -24,12 +26,12 @@ type proc struct {
 	sim    *Sim
 	node   *Node
 	script string
-	id     int   // RunScript.ID
+	id     int   // the ID of PowerHA's request to run it
 	epoch  int   // PowerHA.Epoch at its start
-	boots  int   // Node.Boots at its start
-	jump   int64 // World.Jump at its start: intervals do not jump
+	boots  int   // how often the node had booted at its start
+	jump   int64 // how far the wall clock had been set at its start, in milliseconds
 	ended  bool  // it has returned, or was killed
-	code   int
+	code   int   // its exit status
 	out    strings.Builder
 
 	// next runs the script up to its next wait, stop ends it. yield is the
@@ -73,10 +75,13 @@ func (p *proc) kill() {
 	}
 }
 
+// Now leaves out the jumps of the wall clock since the script began, so that it measures intervals as a monotonic
+// clock does.
 func (p *proc) Now() time.Time {
 	return p.sim.World.Clock().Add(time.Duration(p.jump-p.sim.World.Jump) * time.Millisecond)
 }
 
+// Sleep suspends the script for d. It fails if the script has been killed.
 func (p *proc) Sleep(_ context.Context, d time.Duration) error {
 	if p.ended || !p.yield(d) {
 		return ErrNodeDown
@@ -90,19 +95,20 @@ func (p *proc) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, erro
 	if p.ended {
 		return platform.Result{ExitCode: -1, Signal: 9}, nil
 	}
-	a := p.sim.World.Exec(Call{Node: p.node.Name, Argv: append([]string{cmd.Path}, cmd.Args[1:]...), Scope: "2"})
-	if a.Hang || a.Took > cmd.Limit {
+	argv := append([]string{cmd.Path}, cmd.Args[1:]...)
+	answer := p.sim.World.Exec(Call{Node: p.node.Name, Argv: argv, Scope: "2"})
+	if answer.Hang || answer.Took > cmd.Limit {
 		return platform.Result{ExitCode: -1, Signal: 15, TimedOut: true}, p.Sleep(ctx, cmd.Limit)
 	}
-	if err := p.Sleep(ctx, a.Took); err != nil {
-		return platform.Result{ExitCode: -1, Signal: 9}, nil
+	if err := p.Sleep(ctx, answer.Took); err != nil {
+		return platform.Result{ExitCode: -1, Signal: 9}, nil // The script was killed while it waited.
 	}
-	io.WriteString(cmd.Stdout, a.Stdout)
-	io.WriteString(cmd.Stderr, a.Stderr)
-	if a.Code == codeMissing {
+	io.WriteString(cmd.Stdout, answer.Stdout)
+	io.WriteString(cmd.Stderr, answer.Stderr)
+	if answer.Code == codeMissing {
 		return platform.Result{ExitCode: -1}, fs.ErrNotExist
 	}
-	return platform.Result{ExitCode: a.Code}, nil
+	return platform.Result{ExitCode: answer.Code}, nil
 }
 
 // disk is a node's state folder. A lock is a file with a holder.
@@ -126,7 +132,7 @@ func (p *proc) writeError() error {
 
 func (p *proc) files() disk { return p.sim.files[p.node.Name] }
 
-// Read implements ksys.Store, as the following do.
+// Read and the methods below implement ksys.Store.
 func (p *proc) Read(name string) ([]byte, time.Time, error) {
 	f, ok := p.files()[name]
 	if !ok {

@@ -1,3 +1,15 @@
+// This file has the built-in scenarios for the scripts that keep KSYS available. KSYS is the daemon of IBM VM Recovery
+// Manager, called "vmr" in faults. The cluster manager PowerHA runs it in a resource group, "the group", which belongs
+// on the group leader: the node that the peer domain (the cluster of IBM's RSCT) has elected.
+//
+// PowerHA calls four scripts. Their exit status is 0 for success, and otherwise means:
+//   - startupmonksys, the check before and after a start: 1 it found no flag file, 2 it found a stale one. Both make
+//     PowerHA run the start script.
+//   - startksys: 1 this node is not the leader, 4 the leader is unknown.
+//   - longrunmonksys, the regular check: 1 this node is not the leader, 2 the daemon is not active, 3 it does not
+//     answer, 4 something is unknown.
+//   - stopksys never fails in these scenarios.
+
 package phasim
 
 import (
@@ -12,20 +24,19 @@ import (
 // Scenario is a story with its expected end.
 type Scenario struct {
 	Name, About string
-	// Steps are the injections.
+	// Steps are the faults to inject.
 	Steps []ScenarioStep
 	// Until is its length in seconds.
 	Until int
-	// Want are the scripts' calls in order, with their exit statuses; equal
-	// ones in a row count once.
+	// Want are the scripts' calls in order, each as "NODE SCRIPT STATUS". Equal ones in a row count once.
 	Want []string
 	// Owner is where the group is at the end, "" for nowhere, and Result the
-	// final judgement of ksysstatus.
+	// final judgement of the command ksysstatus. Its zero value is ksys.HealthOK.
 	Owner  string
 	Result ksys.Health
 }
 
-// ScenarioStep injects What on Node at a time in seconds.
+// ScenarioStep injects the fault What on Node, At seconds after the start. The node "*" stands for all.
 type ScenarioStep struct {
 	At         int
 	Node, What string
@@ -48,8 +59,8 @@ func failoverCalls() []string {
 	return []string{n2 + " startupmonksys 1", n2 + " startksys 0", n2 + " startupmonksys 0", n2 + " longrunmonksys 0"}
 }
 
-// Scenarios are the built-in stories with two nodes that the event loop
-// tells; those about the setup are in the tests of phaksyssetup.
+// Scenarios returns the built-in scenarios, which have two nodes. Those about the setup are in the tests of
+// phaksyssetup.
 func Scenarios() []Scenario {
 	return []Scenario{
 		{Name: "normal", About: "the group comes online on the group leader and stays", Until: 500,
@@ -121,11 +132,13 @@ func FindScenario(name string) (Scenario, error) {
 // Prepare schedules the scenario's injections.
 func (sc Scenario) Prepare(w *World) error {
 	for _, st := range sc.Steps {
-		i, err := w.ParseInjection(st.Node, strings.Fields(st.What), time.Duration(st.At)*time.Second, 0)
+		const noTimeLimit = 0
+		injection, err := w.ParseInjection(st.Node, strings.Fields(st.What), time.Duration(st.At)*time.Second,
+			noTimeLimit)
 		if err != nil {
 			return err
 		}
-		w.Inject(i)
+		w.Inject(injection)
 	}
 	return nil
 }

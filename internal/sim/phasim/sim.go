@@ -12,6 +12,9 @@ import (
 // of production, with everything around it simulated. Each script is a
 // coroutine that stands still while it waits, so nothing runs at the same time,
 // and the same World and settings give the same Trace.
+//
+// "The manager" is the model of PowerHA's cluster manager in the field PowerHA. The scripts are those of package ksys,
+// which start, stop and monitor its resource group. Times of type int64 are virtual milliseconds.
 type Sim struct {
 	World   *World
 	PowerHA *PowerHA
@@ -29,8 +32,8 @@ type Sim struct {
 	procs []*proc
 	files map[string]disk
 	known map[string]bool // nodes that the manager takes for up
-	// expelled nodes were lost while they ran (a split): they join again
-	// only after the boot that the split policy forces on them.
+	// expelled has the nodes that were lost while they ran, as in a split, with their count of boots at that time.
+	// They join again only after the boot that the split policy forces on them.
 	expelled map[string]int
 }
 
@@ -38,7 +41,8 @@ type Sim struct {
 type ScriptCall struct {
 	Node, Script string
 	Code         int
-	// Epoch is the placement for which it was run, Now the current one.
+	// Epoch is PowerHA.Epoch, the count of the group's placements, at the start of the script. Now is that count at
+	// its end, and not a time.
 	Epoch, Now int
 }
 
@@ -70,6 +74,7 @@ func (s *Sim) Online() {
 // Send tells the manager something now.
 func (s *Sim) Send(ev any) { s.at(s.World.Now, func() { s.deliver(ev) }) }
 
+// at schedules do for the time t, behind all that is already scheduled for that time.
 func (s *Sim) at(t int64, do func()) {
 	s.queue = append(s.queue, pending{t, do})
 	for i := len(s.queue) - 1; i > 0 && s.queue[i-1].at > t; i-- {
@@ -138,7 +143,7 @@ func (s *Sim) detectNodeChanges() {
 		s.known[n.Name] = joined
 		if joined {
 			s.Send(NodeJoined{n.Name})
-		} else if !n.Up {
+		} else if !n.Up { // The manager notices a dead node only after Detect.
 			s.at(w.Now+s.PowerHA.Settings.Detect.Milliseconds(), func() {
 				s.World.event(fmt.Sprintf("NODE_DOWN_COMPLETE on node %d", n.Number))
 				s.deliver(NodeLost{n.Name})
@@ -199,8 +204,9 @@ func (s *Sim) resume(p *proc) {
 		return
 	}
 	p.ended = true
+	// The trace gets the output without its prefix, which ends at the first colon.
 	_, line, _ := strings.Cut(strings.TrimSpace(p.out.String()), ": ")
-	c := ScriptCall{p.node.Name, p.script, p.code, p.epoch, s.PowerHA.Epoch}
+	c := ScriptCall{Node: p.node.Name, Script: p.script, Code: p.code, Epoch: p.epoch, Now: s.PowerHA.Epoch}
 	s.Calls = append(s.Calls, fmt.Sprintf("%s %s %d", c.Node, c.Script, c.Code))
 	s.trace("%s %s rc=%d %q", c.Node, c.Script, c.Code, line)
 	if s.Done != nil {

@@ -10,7 +10,10 @@ import (
 )
 
 // This file prints a demonstration of a KSYS failover, with the commands and tables of the paper. "The paper" is IBM's
-// "Achieving KSYS high availability through IBM PowerHA".
+// "Achieving KSYS high availability through IBM PowerHA". KSYS restarts virtual machines after failures. Its daemon is
+// IBM.VMR. PowerHA keeps it available through a resource group, which follows the group leader of the two nodes.
+//
+// The simulation counts its time in milliseconds.
 
 // The times of the story in seconds.
 const (
@@ -35,9 +38,11 @@ type story struct {
 // virtualMachine is the machine that KSYS recovers: the daemon that holds the
 // resource group works on it, and one that was restarted goes on.
 type virtualMachine struct {
+	// state is "running", "crashed" or "recovering".
 	state string
-	// by is the daemon at work, left what it has to do in milliseconds.
-	by    int
+	// workerPID is the process ID of the daemon that is recovering it, or 0.
+	workerPID int
+	// left is how many milliseconds of work remained at the time since.
 	left  int64
 	since int64
 }
@@ -71,7 +76,7 @@ func (t *story) print(format string, args ...any) {
 	}
 }
 
-// until runs the simulation until cond holds.
+// until runs the simulation until cond holds. If it does not by storyEnd, the story fails with the text what.
 func (t *story) until(what string, cond func(w *World) bool) {
 	if t.err != nil {
 		return
@@ -95,7 +100,8 @@ func (t *story) say(format string, args ...any) {
 	t.print("T+%06d %s\n", t.sim.World.Now/1000, fmt.Sprintf(format, args...))
 }
 
-// show prints a command as typed on a node, and what it prints.
+// show prints a command as typed on a node, and what it prints. There is no shell, so it imitates the filters of the
+// two pipelines that the story uses, managerLine and leaderLine.
 func (t *story) show(node, line string) {
 	command, filter, piped := strings.Cut(line, "| ")
 	a := t.sim.World.Exec(Call{Node: node, Argv: strings.Fields(command)})
@@ -157,20 +163,20 @@ func (t *story) work() {
 		pid = n.VMR().PID
 	}
 	v := &t.vm
-	if v.by != 0 && v.state == "recovering" {
+	if v.workerPID != 0 && v.state == "recovering" {
 		v.left -= w.Now - v.since
 	}
 	v.since = w.Now
-	workDone := v.by != 0 && v.left <= 0
+	workDone := v.workerPID != 0 && v.left <= 0
 	switch {
 	case v.state == "crashed" && pid != 0:
-		v.state, v.by, v.left = "recovering", pid, vmWork*1000
+		v.state, v.workerPID, v.left = "recovering", pid, vmWork*1000
 		t.say("vm1 restart and cleanup begins: IBM.VMR %d on %s", pid, owner)
-	case v.state == "recovering" && pid != v.by:
-		if v.by != 0 {
+	case v.state == "recovering" && pid != v.workerPID:
+		if v.workerPID != 0 {
 			t.say("vm1 left in the middle of its recovery: %d s are to do", (v.left+999)/1000)
 		}
-		v.by = pid
+		v.workerPID = pid
 		if pid != 0 {
 			t.say("vm1 restart and cleanup resumes: IBM.VMR %d on %s", pid, owner)
 		}
@@ -186,7 +192,7 @@ func (t *story) run() {
 		"decide with the code that PowerHA would call.\n\nStep 1: the cluster comes up on the group leader\n\n")
 	s.Online()
 	t.until("stable with a checked group", func(w *World) bool {
-		return slices.Contains(s.Calls, n1+" longrunmonksys 0")
+		return slices.Contains(s.Calls, n1+" longrunmonksys 0") // The monitor script has ended with the status 0.
 	})
 	t.show(n1, "clcmd lssrc -s IBM.VMR")
 	t.show(n1, managerLine)
@@ -205,7 +211,7 @@ func (t *story) run() {
 		s.detectNodeChanges()
 	})
 	for at := storyNodeCrash; at < storyEnd; at += 5 {
-		s.at(int64(at)*1000, func() {}) // the daemon works without events too
+		s.at(int64(at)*1000, func() {}) // t.work runs only after an event, so these empty ones keep it going.
 	}
 	t.until("the node crashed", func(w *World) bool { return !w.Node(n1).Up })
 

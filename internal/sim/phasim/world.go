@@ -9,7 +9,7 @@
 // programs. The same seed and the same calls give the same answers.
 //
 // KSYS is the controller of IBM's VM Recovery Manager; its daemon is IBM.VMR. RSCT joins the nodes into a peer domain
-// with one group leader. SRC is AIX's manager of daemons (subsystems).
+// with one group leader, and its part RMC starts daemons on demand. SRC is AIX's manager of daemons (subsystems).
 // "The paper" is IBM's "Achieving KSYS high availability through IBM PowerHA".
 //
 // It simulates what the paper and public documentation say, with the same
@@ -57,20 +57,23 @@ type World struct {
 	Real int64 `json:"real_ms"`
 	// Jump is added to what the nodes' clocks show, in milliseconds.
 	Jump int64 `json:"jump_ms"`
-	// Type is ha or dr, Suffix the nodes' domain.
+	// Type is "ha" (high availability) or "dr" (disaster recovery). Suffix is the DNS domain of the nodes.
 	Type   string  `json:"type"`
 	Suffix string  `json:"suffix"`
 	Nodes  []*Node `json:"nodes"`
 	// Parts are the halves of the peer domain; without a split there is one.
-	Parts   []Part      `json:"parts"`
-	Cluster *Cluster    `json:"cluster"`
-	Objects []Object    `json:"objects"`
-	Groups  []RG        `json:"groups"`
-	Peer    Peer        `json:"peer"`
-	Ksys    KsysConfig  `json:"ksys"`
-	KsysHA  bool        `json:"ksys_ha"`
-	Due     []Injection `json:"due"`
-	Faults  []Fault     `json:"faults"`
+	Parts []Part `json:"parts"`
+	// Cluster is nil until a PowerHA cluster is defined.
+	Cluster *Cluster   `json:"cluster"`
+	Objects []Object   `json:"objects"`
+	Groups  []RG       `json:"groups"`
+	Peer    Peer       `json:"peer"`
+	Ksys    KsysConfig `json:"ksys"`
+	// KsysHA says that chrsrc has set the ClusterType of KSYS to HA.
+	KsysHA bool `json:"ksys_ha"`
+	// Due are the injected faults that have yet to begin, and Faults are those in effect.
+	Due    []Injection `json:"due"`
+	Faults []Fault     `json:"faults"`
 	// PIDs are the next process ids, to repeat a transcript.
 	PIDs []int `json:"pids"`
 	// Trace has a line per event since it was last taken.
@@ -85,11 +88,15 @@ type Node struct {
 	Label  string `json:"label,omitempty"`
 	Number int    `json:"number"`
 	// ID is the RSCT node id.
-	ID       uint64       `json:"id"`
-	Up       bool         `json:"up"`
-	Boots    int          `json:"boots"`
-	RebootAt int64        `json:"reboot_at_ms"`
-	Part     int          `json:"part"`
+	ID    uint64 `json:"id"`
+	Up    bool   `json:"up"`
+	Boots int    `json:"boots"`
+	// RebootAt is when a node that is down boots, in milliseconds, or 0.
+	RebootAt int64 `json:"reboot_at_ms"`
+	// Part is the index of the node's part in World.Parts.
+	Part int `json:"part"`
+	// Manager is the state of PowerHA's cluster manager, such as ST_STABLE. JoinAt is when it will have joined the
+	// cluster, or 0. Last is the last event that it has run.
 	Manager  string       `json:"clstrmgr"`
 	JoinAt   int64        `json:"join_at_ms"`
 	Last     string       `json:"last_event"`
@@ -107,19 +114,19 @@ type Subsystem struct {
 	// At is when Next begins, in milliseconds; 0 means nothing is due.
 	At   int64  `json:"at_ms"`
 	Next string `json:"next"`
-	// FailStarts is how many starts still end inoperative; Flap lets RMC
-	// start it again; Stuck never leaves stopping before StuckUntil.
+	// FailStarts is how many of the next starts fail. With Flap, RMC starts it again whenever it has stopped. A stop
+	// does not end before StuckUntil.
 	FailStarts int   `json:"fail_starts"`
 	Flap       bool  `json:"flap"`
 	StuckUntil int64 `json:"stuck_until_ms"`
-	// Worked is how long it has been busy or spinning, in milliseconds.
+	// Worked is how long it has been busy or spinning, in milliseconds. The simulated ps derives its CPU time from it.
 	Worked int64 `json:"worked_ms"`
 }
 
 // Part is one half of a split peer domain.
 type Part struct {
 	Leader string `json:"leader"`
-	// ElectAt is when a new leader is known; Next is who, "" for the lowest.
+	// ElectAt is when the running election ends, or 0. Next names its winner. With "", the first working node wins.
 	ElectAt int64  `json:"elect_at_ms"`
 	Next    string `json:"next"`
 }
@@ -194,7 +201,7 @@ func New(o Options) (*World, error) {
 		return nil, fmt.Errorf("simulate %d nodes: 1 to 16 are possible", len(o.Nodes))
 	}
 	o.Suffix = cmp.Or(o.Suffix, DefaultSuffix)
-	w := &World{Seed: o.Seed, Rand: o.Seed*0x9e3779b97f4a7c15 + 1, Type: o.Type, Suffix: o.Suffix, Parts: []Part{{}}}
+	w := &World{Seed: o.Seed, Rand: o.Seed*goldenGamma + 1, Type: o.Type, Suffix: o.Suffix, Parts: []Part{{}}}
 	seen := map[string]bool{}
 	for i, name := range o.Nodes {
 		name = ksys.FirstLabel(strings.TrimSpace(name))
@@ -202,14 +209,17 @@ func New(o Options) (*World, error) {
 			return nil, fmt.Errorf("simulate node %q: empty or named twice", name)
 		}
 		seen[name] = true
+		// The lowest bit keeps the ID from being 0.
 		n := &Node{Name: name, Number: i + 1, Up: true, Manager: "NOT_CONFIGURED", ID: w.random() | 1}
 		for _, s := range [...][2]string{{"IBM.VMR", "rsct_rm"}, {"IBM.ConfigRM", "rsct_rm"}, {"ctrmc", "rsct"},
 			{"clcomd", "caa"}, {"clstrmgrES", "cluster"}} {
 			n.Subsys = append(n.Subsys, &Subsystem{Name: s[0], Group: s[1], PID: w.newPID(), State: stateActive})
 		}
+		// The packages for "ha" include those for "dr".
 		n.Filesets = append(ksys.Filesets("ha"), "ksys.main.msg.en_US.cmds")
 		slices.Sort(n.Filesets)
 		n.Disks = append(n.Disks, Disk{"hdisk0", fmt.Sprintf("00f8309c%08x", uint32(w.random())), "rootvg"})
+		// These disks are shared, so they have the same physical volume IDs (PVIDs) on all nodes.
 		for d, pvid := range [...]string{"00f8309c0695258b", "00f8309c0695cc72", "00f8309c0695ccb3",
 			"00f8309c0695ccf0", "00f8309c0695cd39"} {
 			n.Disks = append(n.Disks, Disk{fmt.Sprintf("hdisk%d", d+1), pvid, "None"})
@@ -227,9 +237,12 @@ const (
 	stateStopping = "stopping"
 )
 
+// goldenGamma is the increment of the generator splitmix64.
+const goldenGamma = 0x9e3779b97f4a7c15
+
 // random is splitmix64: the next number of the World's own sequence.
 func (w *World) random() uint64 {
-	w.Rand += 0x9e3779b97f4a7c15
+	w.Rand += goldenGamma
 	z := w.Rand
 	z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
 	z = (z ^ z>>27) * 0x94d049bb133111eb
@@ -284,7 +297,8 @@ func (w *World) FQDN(n *Node) string { return n.Name + "." + w.Suffix }
 // label is the node's name for clmgr and clRGinfo.
 func (n *Node) label() string { return cmp.Or(n.Label, n.Name) }
 
-// member returns the node that PowerHA knows by that name, nil if there is none.
+// member returns the node that PowerHA knows by that name, or nil. The cluster must be defined. All its hosts are
+// nodes of the World, because clmgr accepts no others.
 func (w *World) member(label string) *Node {
 	for _, host := range w.Cluster.Nodes {
 		if n := w.Node(host); n.label() == label {
@@ -343,7 +357,7 @@ func (w *World) nextDue() int64 {
 		}
 	}
 	for i := range w.Due {
-		see(max(w.Due[i].At, 1))
+		see(max(w.Due[i].At, 1)) // An injection is due even at time 0, which elsewhere means "never".
 	}
 	for _, p := range w.Parts {
 		see(p.ElectAt)
@@ -375,6 +389,7 @@ func (w *World) AdvanceTo(t int64) {
 func (w *World) passTime(t int64) {
 	w.Faults = slices.DeleteFunc(w.Faults, w.processGone)
 	for _, n := range w.Nodes {
+		// A daemon that does not answer is using the processor, unless the fault "vmr hang" has blocked it.
 		if w.silent(n) && !w.has(n, "vmr hang") {
 			n.VMR().Worked += max(t-w.Now, 0)
 		}
@@ -419,7 +434,7 @@ func (w *World) applyDue() {
 	}
 }
 
-// setState gives a subsystem a new state.
+// setState completes a start or a stop that was due. A start may fail, and a stop may be followed by a new start.
 func (w *World) setState(s *Subsystem, state string) {
 	switch state {
 	case stateActive:
@@ -437,7 +452,7 @@ func (w *World) setState(s *Subsystem, state string) {
 	}
 }
 
-// event is what every cluster manager remembers as the last one.
+// event records a PowerHA event as the last one on each node whose cluster manager is stable.
 func (w *World) event(text string) {
 	for _, n := range w.Nodes {
 		if n.Up && n.Manager == "ST_STABLE" {
@@ -451,7 +466,7 @@ func (w *World) trace(format string, args ...any) {
 	w.Trace = append(w.Trace, fmt.Sprintf("T+%06d ", w.Now/1000)+fmt.Sprintf(format, args...))
 }
 
-// elect makes the lowest node of a part its leader, or the injected one.
+// elect ends an election. The winner is Part.Next if that node works, or else the first node of the part that does.
 func (w *World) elect(part int) {
 	p := &w.Parts[part]
 	p.Leader = ""
@@ -511,6 +526,7 @@ func (w *World) boot(n *Node) {
 	}
 }
 
+// stopSubsystem is stopsrc. The stop takes effect later, at s.At.
 func (w *World) stopSubsystem(s *Subsystem, forced bool) Answer {
 	switch s.State {
 	case stateDown:
@@ -530,6 +546,7 @@ func (w *World) stopSubsystem(s *Subsystem, forced bool) Answer {
 	return Answer{Stdout: fmt.Sprintf("0513-044 The %s Subsystem was requested to stop.\n", s.Name)}
 }
 
+// startSubsystem is startsrc. It reports success even for a start that fails because of FailStarts.
 func (w *World) startSubsystem(s *Subsystem) Answer {
 	switch s.State {
 	case stateActive:
@@ -593,6 +610,7 @@ func (w *World) Define() {
 		n.Manager = "ST_STABLE"
 		n.Last = fmt.Sprintf("JOIN_NODE_CO on node %d", w.Nodes[len(w.Nodes)-1].Number)
 	}
+	// These are clmgr's types of a standard cluster and of a linked one.
 	typ := "NSC"
 	if w.Type == "dr" {
 		typ = "LC"
@@ -630,7 +648,8 @@ func (w *World) monitorSettings() Settings {
 	s := DefaultSettings()
 	if i := slices.IndexFunc(w.Objects, isLongrunMonitor); i >= 0 {
 		for _, a := range w.Objects[i].Attrs {
-			switch n, _ := strconv.Atoi(a.Value); a.Key {
+			n, _ := strconv.Atoi(a.Value) // A value that is not a number counts as 0.
+			switch a.Key {
 			case "MONITORINTERVAL":
 				s.Interval = time.Duration(max(n, 1)) * time.Second
 			case "STABILIZATION":

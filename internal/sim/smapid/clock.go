@@ -31,13 +31,13 @@ type Clock struct {
 
 // NewClock returns a clock that shows the machine's time and runs at rate
 // times its speed; 0 means 1.
-func NewClock(real platform.Clock, rate float64) (*Clock, error) {
+func NewClock(machine platform.Clock, rate float64) (*Clock, error) {
 	rate = cmp.Or(rate, 1)
 	if !validRate(rate) {
 		return nil, ErrClock
 	}
-	now := real.Now()
-	return &Clock{real: real, rate: rate, from: now, at: now, changed: make(chan struct{})}, nil
+	now := machine.Now()
+	return &Clock{real: machine, rate: rate, from: now, at: now, changed: make(chan struct{})}, nil
 }
 
 func validRate(rate float64) bool { return rate > 0 && rate <= MaxRate }
@@ -82,7 +82,8 @@ func (c *Clock) SetRate(rate float64) error {
 	return nil
 }
 
-// change starts a new stretch of time, jump later. Called with mu held.
+// change makes the clock jump forward and run at rate from then on. It wakes all sleepers, so that they compute their
+// wait again. The caller holds mu.
 func (c *Clock) change(jump time.Duration, rate float64) {
 	c.at = c.now().Add(jump)
 	c.from = c.real.Now()
@@ -91,8 +92,8 @@ func (c *Clock) change(jump time.Duration, rate float64) {
 	c.changed = make(chan struct{})
 }
 
-// After returns a channel that delivers when d has passed on this clock, also
-// if the clock is changed meanwhile.
+// After returns a channel that delivers when d has passed on this clock, also if the clock is changed meanwhile. The
+// function ends the wait and its goroutine.
 func (c *Clock) After(d time.Duration) (<-chan time.Time, func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	out := make(chan time.Time, 1)
@@ -114,7 +115,8 @@ func (c *Clock) Sleep(ctx context.Context, d time.Duration) error {
 		if left <= 0 {
 			return ctx.Err()
 		}
-		due, stop := c.real.After(max(time.Duration(float64(left)/rate), 1))
+		// At a high rate the real wait may round down to 0, which must not turn this into a busy loop.
+		due, stop := c.real.After(max(time.Duration(float64(left)/rate), time.Nanosecond))
 		select {
 		case <-due:
 		case <-changed:

@@ -16,6 +16,11 @@
 // The manual page smapid(8) has all keys. Every fault of a file is reported
 // with its line and the path of the key, and nothing of a file with a fault is
 // used.
+//
+// The grammar is built from setters (configfile_yaml.go). A setter is a function that reads one YAML node, and stores
+// its value or records a fault. A field binds a key to a setter. Most methods here return a setter, so
+// r.boolean(&x)(n, path) builds one and runs it at once. AUTHLIST and NAMELIST are the files in which z/VM says who
+// may call which function of SMAPI.
 
 package smapid
 
@@ -36,8 +41,7 @@ import (
 
 // parseConfig reads the text of a configuration file called name. read opens the
 // files that it names; their names are taken relative to its folder. All
-// faults are in the error, which is an ErrConfigFile.
-// delays count where the file names none.
+// faults are in the error, which is an ErrConfigFile. delays are the defaults for each system.
 func parseConfig(name string, text []byte, read func(string) ([]byte, error), delays zvmsim.Delays) (Setup, error) {
 	var setup Setup
 	r := &reader{name: name, readFile: read, delays: delays}
@@ -45,9 +49,10 @@ func parseConfig(name string, text []byte, read func(string) ([]byte, error), de
 	if len(r.errs) > 0 {
 		return Setup{}, errors.Join(r.errs...)
 	}
-	var wait *bool
-	globals := r.globals(&setup, &wait)
-	pairs, _ := pairsOf(root)
+	var waitForHooks *bool
+	globals := r.globals(&setup, &waitForHooks)
+	// A file either lists its systems under "systems", or has the keys of its only system beside the global ones.
+	pairs, _ := pairsOf(root) // If root is not a mapping, r.system reports that.
 	if slices.ContainsFunc(pairs, func(p *ast.MappingValueNode) bool { return scalarText(p.Key) == "systems" }) {
 		r.mapping(root, "", append(globals, field{"systems", r.list(r.system(&setup, nil))}))
 	} else {
@@ -56,9 +61,9 @@ func parseConfig(name string, text []byte, read func(string) ([]byte, error), de
 	if len(r.errs) > 0 {
 		return Setup{}, errors.Join(r.errs...)
 	}
-	if wait != nil {
+	if waitForHooks != nil { // hooks.wait overrides the switch ignore_hooks of every system.
 		for i := range setup.Sim.Systems {
-			setup.Sim.Systems[i].Switches.IgnoreHooks = !*wait
+			setup.Sim.Systems[i].Switches.IgnoreHooks = !*waitForHooks
 		}
 	}
 	if err := setup.Sim.Validate(); err != nil {
@@ -147,10 +152,12 @@ type system struct {
 	setup *Setup
 	// authorize are users who may do everything.
 	authorize []zvmsim.User
-	// auth has what is common to members.
-	auth   authority
+	// auth is the default for members without lists of their own.
+	auth authority
+	// listen are the endpoints that were given outside any member.
 	listen []Endpoint
-	guests []GuestHooks
+	// guestHooks has an entry for each guest with hooks of its own.
+	guestHooks []GuestHooks
 	// members has what was read of each member beside its zvmsim.Member.
 	members []*member
 }
@@ -225,13 +232,13 @@ func (a *authority) fields(r *reader) []field {
 			return append([]byte{}, b...), err // an empty file is not a missing one
 		})
 	}
-	var names bool
+	var ignored bool // Only for the AUTHLIST does it matter whether the key was given.
 	return []field{
 		{"authlist", text(&a.authList, &a.given)},
 		{"authlist_file", file(&a.authList, &a.given)},
 		{"no_authlist", r.boolean(&a.missing)},
-		{"namelist", text(&a.nameList, &names)},
-		{"namelist_file", file(&a.nameList, &names)},
+		{"namelist", text(&a.nameList, &ignored)},
+		{"namelist_file", file(&a.nameList, &ignored)},
 	}
 }
 
@@ -340,7 +347,7 @@ func (s *system) guest(r *reader) setter {
 		s.Guests = append(s.Guests, g)
 		if !hooks.OnLogoff.IsZero() || !hooks.OnLogon.IsZero() {
 			hooks.Guest = g.Name
-			s.guests = append(s.guests, hooks)
+			s.guestHooks = append(s.guestHooks, hooks)
 		}
 	}
 }
@@ -387,7 +394,8 @@ func (r *reader) endpoint(to *[]Endpoint) setter {
 	}
 }
 
-// finish puts together what was read of a system.
+// finish adds the system that was read to s.setup. A system without members gets one with its own name. Members
+// inherit the system's AUTHLIST and NAMELIST, and an endpoint that names no member belongs to the first one.
 func (s *system) finish(r *reader, n ast.Node, path string) {
 	if len(s.members) == 0 {
 		s.members = []*member{{Member: zvmsim.Member{Name: s.Name}}}
@@ -404,7 +412,7 @@ func (s *system) finish(r *reader, n ast.Node, path string) {
 		}
 		m.NameList = m.auth.nameList
 		if !m.auth.missing {
-			// The text is shared by members; Authorize appends to it.
+			// Copy the text, because members share it and Authorize appends lines to it. nil would mean no file.
 			m.AuthList = append([]byte{}, m.auth.authList...)
 			if len(m.AuthList) > 0 && m.AuthList[len(m.AuthList)-1] != '\n' {
 				m.AuthList = append(m.AuthList, '\n')
@@ -425,10 +433,11 @@ func (s *system) finish(r *reader, n ast.Node, path string) {
 		}
 		s.setup.Endpoints = append(s.setup.Endpoints, e)
 	}
-	for _, h := range s.guests {
+	for _, h := range s.guestHooks {
 		h.System = s.Name
 		s.setup.Guests = append(s.setup.Guests, h)
 	}
+	// Authorize acts on all systems of a Config, so it gets one that has only this system.
 	one := zvmsim.Config{Systems: []zvmsim.System{s.System}}
 	for _, u := range s.authorize {
 		one.Authorize(u.Name, u.Password)

@@ -1,3 +1,7 @@
+// This file applies the command line of smapid, the simulator of z/VM's management API. A system is one simulated z/VM
+// installation with its guests, and its members are the hosts that form it. A switch turns on a variant of its
+// behaviour. A setup always has at least one system.
+
 package smapid
 
 import (
@@ -20,29 +24,34 @@ type Flags struct {
 	Guests string
 	// Authorize are NAME:PASSWORD of users who may do everything.
 	Authorize []string
-	// AuthorizeFencing are the same of users who have only the five functions of a fence agent.
+	// AuthorizeFencing are NAME:PASSWORD of users who may call only the functions that a fence agent needs.
 	AuthorizeFencing []string
-	Faults           []string
+	// Faults are the faults to inject, in the form of zvmsim.ParseFault.
+	Faults []string
 	// Switches are NAME or NAME=VALUE, by their names in the file.
 	Switches []string
-	// AuthList and NameList are files for all members.
+	// AuthList and NameList name files with z/VM's lists of who may do what. They apply to all members.
 	AuthList, NameList string
-	OnLogoff, OnLogon  string
-	HookLimit          time.Duration
+	// OnLogoff and OnLogon are commands to run when a guest is logged off or on. HookLimit bounds each run.
+	OnLogoff, OnLogon string
+	HookLimit         time.Duration
 	// Instant makes systems answer at once, unless the file or an option names a delay.
 	Instant bool
 	// Logoff, LogoffSpread, Logon, Answer and Directory are delays of all systems; nil
 	// leaves them.
 	Logoff, LogoffSpread, Logon, Answer, Directory *time.Duration
-	// Seed and Rate are text; "" leaves them.
+	// Seed is that of the random numbers, and Rate the speed of the simulated clock. "" keeps the file's value.
 	Seed, Rate string
 
+	// These are the paths of the control socket and of the daemon's files. "" keeps the file's value.
 	Control, State, Audit, ReadyFile string
 	CertFile, KeyFile, CAFile        string
-	CertNames                        []string
+	// CertNames are added to the names of the certificate.
+	CertNames []string
 }
 
-// Setup makes the setup of a simulator. All faults are in the error.
+// Setup combines the configuration file and the options. read returns the content of a file. The error lists all
+// mistakes, and not only the first.
 func (f Flags) Setup(read func(name string) ([]byte, error)) (Setup, error) {
 	setup := Setup{Sim: zvmsim.Default()}
 	if f.Instant {
@@ -66,6 +75,7 @@ func (f Flags) Setup(read func(name string) ([]byte, error)) (Setup, error) {
 	}
 	f.apply(&setup, read, note)
 	if len(errs) == 0 {
+		// The file was validated when it was parsed, so a mistake must come from these options.
 		note("guests, --authorize", setup.Sim.Validate())
 	}
 	listens := len(setup.Endpoints) > 0 || setup.Control != "" || setup.HMC != nil
@@ -92,6 +102,7 @@ func (f Flags) apply(setup *Setup, read func(name string) ([]byte, error), note 
 		if given && !valid {
 			note("guests", fmt.Errorf("guest %s is %q; a guest is NAME, NAME=on or NAME=off", name, state))
 		}
+		// The option cannot name a system, so its guests go to the first one.
 		systems[0].Guests = append(systems[0].Guests, zvmsim.Guest{Name: name, On: state != "off"})
 	}
 	for i := range systems {
@@ -131,6 +142,7 @@ func (f Flags) applySystem(s *zvmsim.System, read func(name string) ([]byte, err
 		if f.AuthList != "" {
 			text, err := read(f.AuthList)
 			note("authlist", err)
+			// Authorize appends lines to the list, so each member needs its own copy, which ends with a newline.
 			s.Members[j].AuthList = append(append([]byte{}, text...), '\n')
 		}
 		if f.NameList != "" {
@@ -182,6 +194,7 @@ func SetSwitch(s *zvmsim.Switches, text string) error {
 	if !given {
 		value = "true"
 	}
+	// The value goes through the parser of the configuration file, which collects its errors in r.
 	r := &reader{name: "switch"}
 	for _, f := range switchFields(r, s) {
 		if f.key == name {

@@ -25,8 +25,9 @@ type reader struct {
 	// readFile reads a file that this one names.
 	readFile func(name string) ([]byte, error)
 	errs     []error
-	anchors  map[string]ast.Node
-	// delays are those of a system that names none.
+	// anchors has the values of the YAML anchors that resolve has passed so far, by name.
+	anchors map[string]ast.Node
+	// delays are the default for a simulated z/VM system whose entry in the file has none.
 	delays zvmsim.Delays
 }
 
@@ -48,8 +49,8 @@ func (r *reader) parse(text []byte) ast.Node {
 	}
 	file, err := parser.ParseBytes(text, 0)
 	if err != nil {
-		// Syntax errors of the parser know their place; its package of errors,
-		// which would print it, brings reflection along.
+		// A syntax error of the parser knows its line. It is matched by its methods, because importing the library's
+		// package of errors would bring in reflection.
 		var at interface {
 			GetToken() *token.Token
 			GetMessage() string
@@ -88,10 +89,12 @@ func (r *reader) addError(n ast.Node, path, format string, args ...any) {
 		fmt.Errorf("%s:%d: %w: %s%s", r.name, line, ErrConfigFile, path, fmt.Sprintf(format, args...)))
 }
 
-// resolve follows anchors, aliases and tags to the value itself; nil is null.
+// resolve follows anchors, aliases and tags to the value itself, and remembers each anchor. It returns nil for YAML's
+// null, and after an error.
 func (r *reader) resolve(n ast.Node, path string) ast.Node {
 	// An alias may stand for another one; a chain longer than this is a loop.
-	for range 10 {
+	const longestChain = 10
+	for range longestChain {
 		switch v := n.(type) {
 		case *ast.AnchorNode:
 			if v.Name != nil {
@@ -120,7 +123,8 @@ func (r *reader) resolve(n ast.Node, path string) ast.Node {
 	return nil
 }
 
-// mapping reads the keys of n.
+// mapping passes the value of each key of n to the setter of its field. An unknown key is an error, but a missing one
+// is not.
 func (r *reader) mapping(n ast.Node, path string, fields []field) {
 	v := r.resolve(n, path)
 	if v == nil {
@@ -145,7 +149,7 @@ func (r *reader) mapping(n ast.Node, path string, fields []field) {
 	}
 }
 
-// keys is mapping as a setter.
+// keys returns a setter that reads a mapping with these fields.
 func (r *reader) keys(fields []field) setter {
 	return func(n ast.Node, path string) { r.mapping(n, path, fields) }
 }
@@ -171,7 +175,7 @@ func (r *reader) isMapping(n ast.Node, path string) bool {
 func (r *reader) list(each setter) setter {
 	return func(n ast.Node, path string) {
 		switch v := r.resolve(n, path).(type) {
-		case nil:
+		case nil: // Null is an empty list.
 		case *ast.SequenceNode:
 			for i, item := range v.Values {
 				each(item, fmt.Sprintf("%s[%d]", path, i))
@@ -195,8 +199,7 @@ func kind(n ast.Node) string {
 	return "a single value"
 }
 
-// scalarText is the text of a scalar as it was written, so that a name such as
-// 0012 stays one.
+// scalarText returns the text of a scalar as it was written, so that a name such as 0012 does not become a number.
 func scalarText(n ast.Node) string {
 	switch v := n.(type) {
 	case nil:

@@ -16,7 +16,9 @@ import (
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
-// The JSON of the control socket. Durations are text as in "1.5s".
+// This file serves the control socket of the z/VM simulator, through which tests and people look at it, change guests
+// and inject faults. A member is one simulated z/VM system, and an endpoint is an address at which its SMAPI server
+// listens. The types below are the JSON of the socket. Durations are text as in "1.5s".
 
 // StatusReply is the answer to GET /v1/status.
 type StatusReply struct {
@@ -38,7 +40,8 @@ type EndpointReply struct {
 	Member   string `json:"member"`
 	Endpoint string `json:"endpoint"`
 	Peer     string `json:"peer,omitempty"`
-	TLS      string `json:"tls,omitempty"`
+	// TLS names the TLS fault that is set. It is "" for an endpoint without TLS.
+	TLS string `json:"tls,omitempty"`
 }
 
 // GuestRequest is the body of POST /v1/guests/NAME.
@@ -55,8 +58,8 @@ type MemberRequest struct {
 	State string `json:"state"`
 }
 
-// AuthorityRequest is the body of PUT /v1/members/NAME/authority: the text of
-// both files; a missing AUTHLIST is null.
+// AuthorityRequest is the body of PUT /v1/members/NAME/authority: the text of z/VM's files
+// AUTHLIST and NAMELIST, which say who may call what. A missing AUTHLIST is null.
 type AuthorityRequest struct {
 	AuthList *string `json:"authlist"`
 	NameList string  `json:"namelist,omitempty"`
@@ -119,9 +122,9 @@ const (
 // ready; safe for concurrent use.
 type journal struct {
 	mu    sync.Mutex
-	n     int
+	n     int // It counts all lines, including those that were dropped.
 	lines []LogLine
-	more  chan struct{}
+	more  chan struct{} // It is closed at the next line, and is nil until somebody asks for it.
 }
 
 func (j *journal) add(t time.Time, member, line string) {
@@ -138,7 +141,7 @@ func (j *journal) add(t time.Time, member, line string) {
 	}
 }
 
-// after returns the lines behind line n, and what tells of the next one.
+// after returns the lines after line n, and a channel that is closed when the next one is added.
 func (j *journal) after(n int) ([]LogLine, <-chan struct{}) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -250,7 +253,7 @@ func (d *Daemon) status() StatusReply {
 	for _, e := range d.endpoints {
 		r := EndpointReply{Member: e.member.name, Endpoint: e.text(), Peer: e.Peer}
 		if isTLS(e.Text) {
-			f, _ := e.faultNow()
+			f, _ := e.faultNow() // The second result is for those who wait for a change.
 			r.TLS = f.String()
 		}
 		s.Endpoints = append(s.Endpoints, r)
@@ -275,6 +278,7 @@ func (d *Daemon) getGuest(r *http.Request) (any, error) {
 	due, stop := d.cfg.Clock.After(wait)
 	defer stop()
 	for {
+		// d.guests is closed when any guest changes its state. Take it before looking, so that no change is missed.
 		d.mu.Lock()
 		changed := d.guests
 		d.mu.Unlock()
@@ -378,7 +382,8 @@ func (d *Daemon) postFault(_ *http.Request, in FaultRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	reply := zvmsim.FaultStatus{Fault: in.Fault, Left: cmp.Or(f.Count, -1)}
+	const unlimited = -1 // A fault without a count applies until it is removed.
+	reply := zvmsim.FaultStatus{Fault: in.Fault, Left: cmp.Or(f.Count, unlimited)}
 	for _, a := range d.server.Do(zvmsim.AddFault{Fault: f}) {
 		if a, ok := a.(zvmsim.FaultAdded); ok {
 			reply.ID = a.ID
@@ -394,6 +399,7 @@ func (d *Daemon) postTLS(r *http.Request, in TLSRequest) (any, error) {
 	}
 	n := 0
 	for _, e := range d.endpoints {
+		// e.Text is the endpoint as it was configured, and e.text() has the port that it really got.
 		selected := slices.Contains([]string{"", e.text(), e.Text}, in.Endpoint)
 		if isTLS(e.Text) && selected {
 			e.setFault(f)
@@ -403,7 +409,7 @@ func (d *Daemon) postTLS(r *http.Request, in TLSRequest) (any, error) {
 	if n == 0 {
 		return nil, fmt.Errorf("there is no endpoint %q with TLS", in.Endpoint)
 	}
-	return nil, d.settle(r.Context())
+	return nil, d.settle(r.Context()) // Answer only when the listeners show the fault.
 }
 
 func (d *Daemon) postClock(_ *http.Request, in ClockRequest) (any, error) {
@@ -421,7 +427,7 @@ func (d *Daemon) postClock(_ *http.Request, in ClockRequest) (any, error) {
 			return nil, err
 		}
 	}
-	d.server.Do(zvmsim.Tick{})
+	d.server.Do(zvmsim.Tick{}) // Whatever has become due happens before the answer.
 	return ClockReply{d.clock.Now(), d.clock.Rate()}, nil
 }
 

@@ -20,12 +20,15 @@ import (
 // it is closed while the member refuses connections, and reopened on the same port afterwards. It is also reopened
 // when a test changes its TLS fault, such as an expired certificate. Each change closes a channel, which wakes those
 // who wait for it.
+//
+// A member can also be "full" (zvmsim.MemberFull). It then keeps its listener but accepts nothing, so clients hang
+// instead of being refused.
 
 // maxConns is how many connections of each kind an endpoint serves at a time; gate.Room says which one is dropped
 // beyond that. The number is our choice, and far above what the agents of a large cluster need.
 const maxConns = 512
 
-// reopenPause is the time between attempts to open a listener again, ours.
+// reopenPause is the time between attempts to open a listener again. Our choice.
 const reopenPause = 200 * time.Millisecond
 
 // Endpoint is where a member can be reached.
@@ -35,8 +38,8 @@ type Endpoint struct {
 	Text string
 	// Member is whose server it is; "" means the first.
 	Member string
-	// Peer is the user id that CP vouches for on all its connections: what
-	// makes a unix or vsock socket stand for IUCV.
+	// Peer is the user ID that all its clients are taken to have. On IUCV, z/VM's own transport between guests, the
+	// hypervisor vouches for that ID. So Peer lets a unix or vsock socket stand in for IUCV.
 	Peer string
 	TLS  TLSFault
 }
@@ -94,16 +97,18 @@ type endpoint struct {
 	mu sync.Mutex
 	// actual is the text with the real port, once that is known.
 	actual string
-	fault  TLSFault
+	// fault is the TLS fault that the endpoint should have.
+	fault TLSFault
 	// certificate is what clients have to trust.
 	certificate []byte
 	// changed is closed when fault changes.
 	changed chan struct{}
-	// open says that connections are taken, with the fault openFault;
-	// settled is closed when one of them changes.
+	// open says that a listener takes connections, and openFault is the fault that it was opened with. That lags
+	// behind fault until serve has replaced the listener.
 	open      bool
 	openFault TLSFault
-	settled   chan struct{}
+	// openChanged is closed when open or openFault changes.
+	openChanged chan struct{}
 	// first is the listener that was opened at the start. serve closes it, or closeFirst if the start fails.
 	first net.Listener
 }
@@ -120,7 +125,7 @@ func (d *Daemon) open(ctx context.Context) error {
 	for _, cfg := range d.cfg.Endpoints {
 		e := &endpoint{
 			d: d, Endpoint: cfg, actual: cfg.Text, fault: cfg.TLS, changed: make(chan struct{}),
-			settled: make(chan struct{}),
+			openChanged: make(chan struct{}),
 		}
 		e.member = d.member(cfg.Member)
 		if e.member == nil {
@@ -142,14 +147,14 @@ func (d *Daemon) open(ctx context.Context) error {
 	return nil
 }
 
-// closeFirst closes what was opened before something else could not be.
+// closeFirst closes the listeners that open has made, after a failed start.
 func (d *Daemon) closeFirst() {
 	for _, e := range d.endpoints {
 		e.first.Close()
 	}
 }
 
-// listen opens the listener and says with which fault.
+// listen opens a listener, and returns the TLS fault that it was opened with.
 func (e *endpoint) listen(ctx context.Context) (l net.Listener, fault TLSFault, err error) {
 	e.mu.Lock()
 	text, fault := e.actual, e.fault
@@ -209,8 +214,8 @@ func (e *endpoint) setOpen(open bool, fault TLSFault) {
 	defer e.mu.Unlock()
 	if e.open != open || e.openFault != fault {
 		e.open, e.openFault = open, fault
-		close(e.settled)
-		e.settled = make(chan struct{})
+		close(e.openChanged)
+		e.openChanged = make(chan struct{})
 	}
 }
 
@@ -230,13 +235,13 @@ func (d *Daemon) settle(ctx context.Context) error {
 			if state.Refuses() {
 				done = !e.open
 			}
-			settled := e.settled
+			openChanged := e.openChanged
 			e.mu.Unlock()
 			if done {
 				break
 			}
 			select {
-			case <-settled:
+			case <-openChanged:
 			case <-due:
 				return fmt.Errorf("the listener at %s did not change within %v", e.text(), settleLimit)
 			case <-ctx.Done():
@@ -286,9 +291,8 @@ func (e *endpoint) serve(ctx context.Context) {
 	}
 }
 
-// accept serves the connections of one listener, which was opened with a fault
-// of its TLS, until that has to be closed:
-// the member goes, the fault of its TLS changes, or ctx is done.
+// accept serves the connections of l, which was opened with the TLS fault opened. It returns when l has to be closed:
+// the member refuses connections, the fault changes, Accept fails, or ctx is done.
 func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, wg *sync.WaitGroup) {
 	fault, tlsChanged := e.faultNow()
 	if fault != opened {
@@ -307,7 +311,7 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 		conn, err := l.Accept()
 		if err != nil {
 			if !closing.Load() {
-				// As with too many open files: it may pass.
+				// The cause may pass, like a lack of descriptors, so serve opens another listener after a pause.
 				e.d.warn("accept at %s: %v", e.text(), err)
 				_ = e.d.cfg.Clock.Sleep(ctx, reopenPause)
 			}
@@ -317,10 +321,10 @@ func (e *endpoint) accept(ctx context.Context, l net.Listener, opened TLSFault, 
 		if !ok {
 			continue
 		}
-		place := room.Admit(conn)
+		admitted := resettable{Conn: room.Admit(conn), raw: conn, network: e.d.cfg.Network}
 		wg.Go(func() {
 			// The audit and the client already know why a connection has failed.
-			_ = session.Serve(ctx, resettable{place, conn, e.d.cfg.Network})
+			_ = session.Serve(ctx, admitted)
 		})
 	}
 }
@@ -348,8 +352,8 @@ func (e *endpoint) watch(ctx context.Context, l net.Listener, tlsChanged <-chan 
 // defaultBacklog is what a listener of Go has on Linux: net.core.somaxconn.
 const defaultBacklog = 4096
 
-// admit asks the core about a connection. While the member takes no more, the
-// connection and all after it wait.
+// admit asks the simulated system for a session for conn, and closes conn if it gets none. While the member is full,
+// admit blocks, so that later connections stay in the queue of the listener.
 func (e *endpoint) admit(ctx context.Context, conn net.Conn) (*zvmsim.Session, bool) {
 	client := zvmsim.Client{Member: e.member.name, Peer: e.Peer, Remote: remoteName(conn)}
 	if client.Peer == "" {
@@ -384,14 +388,15 @@ func remoteName(conn net.Conn) string {
 	return ""
 }
 
-// resettable gives a connection the method that zvmsim asks for.
+// resettable lets a zvmsim.Session abort its connection. Conn is the wrapper of gate.Room, and raw is the connection
+// below it, which Network.Reset needs.
 type resettable struct {
 	net.Conn
 	raw     net.Conn
 	network Network
 }
 
-// Reset prepares an end without an orderly close.
+// Reset ends the connection without an orderly close, where the transport can do that.
 func (r resettable) Reset() error {
 	r.network.Reset(r.raw)
 	return nil

@@ -1,5 +1,9 @@
 // This file connects the simulated HMC with the z/VM systems and the hooks, so that one event changes what the HMC
 // says, what SMAPI says, and the machines behind the hooks.
+//
+// The HMC (Hardware Management Console) controls the mainframes (CPCs) and their partitions (LPARs). A partition holds
+// either a z/VM system, called a member, or a cluster node. A hook is a command that starts or stops the real machine
+// behind a simulated guest.
 
 package smapid
 
@@ -79,7 +83,7 @@ func (r *reader) lpar(to *[]hmcsim.LPAR) setter {
 type console struct {
 	*hmcsim.HMC
 	listener net.Listener
-	// actual is its endpoint with the real port.
+	// actual is HMCSetup.Listen with the port that the listener has got.
 	actual      string
 	certificate []byte
 }
@@ -127,14 +131,16 @@ func (d *Daemon) serveHMC(ctx context.Context) {
 	}
 }
 
-// affect is the [hmcsim.Contents] of all partitions. A node has the hooks of guests, under the partition's name.
+// affect applies an operation of the HMC to the system in a partition. A member changes its state; openHMC has checked
+// that it exists. For a node, it runs the same hooks as for a guest with the partition's name. There are no hooks for
+// Freeze and Thaw, so they do nothing to a node.
 func (d *Daemon) affect(ctx context.Context, l hmcsim.LPAR, e hmcsim.Effect) error {
 	switch {
 	case l.Member != "" && e == hmcsim.Kill:
 		return d.killMember(ctx, d.member(l.Member))
 	case l.Member != "" && e == hmcsim.Freeze:
 		return d.setMember(ctx, l.Member, zvmsim.MemberHung)
-	case l.Member != "":
+	case l.Member != "": // The effect is Boot or Thaw.
 		return d.setMember(ctx, l.Member, zvmsim.MemberUp)
 	case e == hmcsim.Kill:
 		return d.hooks.run(ctx, zvmsim.Hook{Guest: l.Name, Event: zvmsim.Off})
@@ -144,7 +150,8 @@ func (d *Daemon) affect(ctx context.Context, l hmcsim.LPAR, e hmcsim.Effect) err
 	return nil
 }
 
-// killMember crashes a z/VM system, and runs the logoff hooks of all its guests.
+// killMember crashes a z/VM system, and runs the logoff hooks of all its guests. It runs them even if the system had
+// already ended, because the machines behind its guests may still be running.
 func (d *Daemon) killMember(ctx context.Context, m *memberState) error {
 	var errs []error
 	if state, _ := m.now(); !state.Gone() {

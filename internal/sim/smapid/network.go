@@ -10,10 +10,12 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// HostNetwork is the machine's network for the simulator.
+// HostNetwork is the Network of a simulator that listens on real sockets of this machine.
 type HostNetwork struct{}
 
-// Listen opens an endpoint, with what is to be wrong with its TLS.
+// Listen opens an endpoint. fault says what should be wrong with its TLS, so that clients can be tested. Besides the
+// listener, it returns the endpoint with the port that it has really got, and the PEM certificate that clients have to
+// trust, which is nil without TLS.
 func (HostNetwork) Listen(
 	ctx context.Context, endpoint string, cert Certificate, fault TLSFault,
 ) (net.Listener, string, []byte, error) {
@@ -26,6 +28,7 @@ func (HostNetwork) Listen(
 	if e.Scheme == transport.TLS {
 		s := transport.ServerTLS{CertFile: cert.CertFile, KeyFile: cert.KeyFile, Names: cert.Names}
 		now := time.Now()
+		// Without CertFile and KeyFile, the transport makes a self-signed certificate with the given names and dates.
 		switch fault {
 		case TLSExpired:
 			s.CertFile, s.KeyFile = "", ""
@@ -42,6 +45,7 @@ func (HostNetwork) Listen(
 			return nil, "", nil, err
 		}
 	}
+	// With TLSPlain the endpoint is still announced as one with TLS, but speaks plain TCP.
 	open := e
 	if fault == TLSPlain {
 		open.Scheme = transport.TCP
@@ -54,14 +58,14 @@ func (HostNetwork) Listen(
 	return l, e.String(), certificate, nil
 }
 
-// PeerName is the name that the transport has verified.
+// PeerName returns the name of the client, if the transport has verified one.
 func (HostNetwork) PeerName(conn net.Conn) (string, bool) { return transport.PeerName(conn) }
 
-// Reset ends a connection with a reset, where there is one.
+// Reset aborts a connection with a reset, if its transport can send one.
 func (HostNetwork) Reset(conn net.Conn) { transport.Reset(conn) }
 
-// Backlog limits the queue of connections; where that cannot be done, clients
-// see a server that accepts and never answers.
+// Backlog limits the queue of connections that wait to be accepted. It ignores a failure: clients then see a server
+// that accepts and never answers.
 func (HostNetwork) Backlog(l net.Listener, n int) {
 	if t, ok := l.(*transport.Listener); ok {
 		_ = t.Backlog(n)

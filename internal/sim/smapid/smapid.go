@@ -6,8 +6,11 @@
 // Listeners come from a Network, of which HostNetwork is the real one. Programs are started
 // by a platform.Runner, files are those of a platform.FS.
 //
-// When it ends, it ends in this order: listeners and connections, hooks, the
-// control socket, the last state.
+// A member is one simulated z/VM system, and the core (zvmsim.Core) is the model of all of them. A hook is a command
+// that runs when a guest logs on or off. The HMC is the simulated Hardware Management Console of the machine.
+//
+// At its end, the daemon closes the listeners and connections, ends the hooks, closes the control socket, and saves
+// the last state, in that order.
 package smapid
 
 import (
@@ -121,7 +124,7 @@ type Config struct {
 	Clock platform.Clock
 	// Environ is the environment of hooks, without their own variables.
 	Environ []string
-	// Control is the listener of the control socket, nil for none.
+	// Control is the listener of the control socket, nil for none. It hides Setup.Control, which is its path.
 	Control net.Listener
 	// Out gets what was opened, Log the operators' logs, Err warnings.
 	Out, Log, Err io.Writer
@@ -146,17 +149,21 @@ type Daemon struct {
 	// hmc is nil if there is none.
 	hmc *console
 
+	// audit is nil without an AuditFile.
 	audit platform.File
+	// dirty wakes saveStates.
 	dirty chan struct{}
-	stop  context.CancelFunc
-
-	mu sync.Mutex
+	// stop ends Run.
+	stop context.CancelFunc
 	// opened is closed when all endpoints are open.
 	opened chan struct{}
-	// guests is closed when a guest changes its state.
-	guests chan struct{}
 	// hookCtx ends the hooks.
 	hookCtx context.Context
+
+	// mu guards guests, which is closed and replaced when a guest changes its state.
+	mu     sync.Mutex
+	guests chan struct{}
+
 	// outMu keeps lines whole.
 	outMu sync.Mutex
 }
@@ -205,11 +212,11 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	if err != nil {
 		return err
 	}
-	kept, err := d.restore(core)
+	restoreWarnings, err := d.restore(core)
 	if err != nil {
 		return err
 	}
-	for _, w := range append(warnings, kept...) {
+	for _, w := range append(warnings, restoreWarnings...) {
 		d.warn("%s", w.Text)
 	}
 	for _, m := range core.Members() {
@@ -236,13 +243,13 @@ func Run(ctx context.Context, cfg Config) (err error) {
 	d.hookCtx = hookCtx
 	d.server = zvmsim.NewServer(core, zvmsim.ServerConfig{Clock: d.clock, Wall: cfg.Clock, Observe: d.observe})
 	defer d.server.Close()
-	d.server.Do(zvmsim.Tick{})
+	d.server.Do(zvmsim.Tick{}) // This brings the core up to the present time.
 
-	// What is started last is ended first.
-	save := background(context.Background(), d.saveStates)
-	defer save()
-	control := background(context.Background(), d.serveControl)
-	defer control()
+	// What is started last is ended first. These two and the hooks do not use ctx, which would end all at once.
+	endSaving := background(context.Background(), d.saveStates)
+	defer endSaving()
+	endControl := background(context.Background(), d.serveControl)
+	defer endControl()
 	defer func() {
 		endHooks()
 		d.hooks.wg.Wait()
@@ -295,7 +302,8 @@ func (d *Daemon) warn(format string, args ...any) {
 	d.print(d.cfg.Err, "smapid: "+fmt.Sprintf(format, args...))
 }
 
-// prepareHooks tells the core which guests have hooks.
+// prepareHooks checks that each entry of Setup.Guests names exactly one guest, and marks the guests that have hooks in
+// the configuration of the core.
 func (d *Daemon) prepareHooks() error {
 	s := &d.cfg.Setup
 	for _, h := range s.Guests {
@@ -312,6 +320,7 @@ func (d *Daemon) prepareHooks() error {
 				h.Guest, n)
 		}
 	}
+	// The slices are cloned, because they belong to the caller of Run.
 	s.Sim.Systems = slices.Clone(s.Sim.Systems)
 	for i := range s.Sim.Systems {
 		sys := &s.Sim.Systems[i]

@@ -10,20 +10,21 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// This file runs the real core of fence_zvmip against the simulated z/VM. An order is a request to log a guest off.
-// The agent asks fenced for a permit before each order, and records its open requests in its machine's ledger.
+// This file runs the real core of fence_zvmip against the simulated z/VM. An "order" is a request to log a guest off.
+// The agent asks fenced for a permit before each order. A power request is "open" while z/VM may still execute it, and
+// the agent records such requests in its machine's ledger. A "member" is one z/VM system of an SSI cluster.
 
-// Machine is where agents run. After has do called in d, if the machine still
-// runs by then; while it is frozen it waits.
+// Machine is where agents run. After calls do when d has passed, unless the machine is off by then. While the machine
+// is frozen, the call is held back.
 type Machine interface {
 	After(d time.Duration, do func())
 }
 
 // Caller is what an agent knows of the program that has started it. The zero value permits everything.
 type Caller struct {
-	// AskPermit is agentproto.AwaitPermit.
+	// AskPermit stands in for agentproto.AwaitPermit, and calls answer with the decision of fenced. It may be nil.
 	AskPermit func(answer func(granted bool))
-	// Ordering is told of each order that goes out after a permit.
+	// Ordering is called for each order that goes out after a permit. It must be set if AskPermit is.
 	Ordering func()
 	// Reaches reports whether the network carries anything between its machine and the system at an address.
 	Reaches func(address string) bool
@@ -60,9 +61,8 @@ type agentProcess struct {
 	wake    time.Duration // when the newest timer is due; the older ones do nothing
 }
 
-// StartAgent starts fence_zvmip on a machine for a guest at some members. done
-// is called when it has ended, on the machine, if that still runs. The function
-// that is returned kills it.
+// StartAgent starts fence_zvmip on a machine with the input in. done is called when the agent has ended, unless the
+// machine is off by then. kill ends the agent without a call of done.
 func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zvm.Outcome)) (kill func()) {
 	if caller.Ledger == nil {
 		caller.Ledger = &agentproto.Ledger{Now: h.now}
@@ -76,7 +76,7 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zv
 	}
 	a := &agentProcess{m: m, hv: h, caller: caller, members: in.Members, open: map[int]func(){}, done: done,
 		core: zvm.NewCore(zvm.Plan{
-			// What fence_zvmip has for defaults.
+			// Whatever does not come from the input is the default of fence_zvmip.
 			Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn,
 			ForceTime:        smapi.Immediate,
 			MissingAsOff:     true,
@@ -89,12 +89,13 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zv
 	return a.end
 }
 
+// end ends the process, and hangs up all of its calls.
 func (a *agentProcess) end() {
 	if a.over {
 		return
 	}
 	a.over = true
-	for id := 1; len(a.open) > 0; id++ { // in order: the story must not depend on the map's
+	for id := 1; len(a.open) > 0; id++ { // The order of the map would make the simulation unrepeatable.
 		if hangup := a.open[id]; hangup != nil {
 			delete(a.open, id)
 			hangup()
@@ -102,6 +103,7 @@ func (a *agentProcess) end() {
 	}
 }
 
+// step runs the core once, and does what it asks for. answer is nil at the start and after a timer.
 func (a *agentProcess) step(answer *zvm.Answer) {
 	if a.over {
 		return
@@ -135,6 +137,7 @@ func (a *agentProcess) callIfPermitted(c zvm.Call) {
 	}
 	withheld := &agentproto.FaultError{Detail: "fenced gave no permit"}
 	a.caller.AskPermit(func(granted bool) {
+		// Going through the machine holds the answer back while that is frozen, and drops it if that is off.
 		a.m.After(0, func() {
 			switch {
 			case a.over:
@@ -153,9 +156,11 @@ func (a *agentProcess) callIfPermitted(c zvm.Call) {
 	})
 }
 
+// call sends a request to z/VM. The core gets its answer or a timeout, whichever comes first.
 func (a *agentProcess) call(c zvm.Call) {
 	req := c.Request(smapiUser)
-	answered, recorded := false, c.Record(a.caller.Ledger, c.Limit)
+	answered := false
+	recordAnswer := c.Record(a.caller.Ledger, c.Limit)
 	answer := func(resp smapi.Response, err error) {
 		if answered || a.over {
 			return
@@ -163,7 +168,7 @@ func (a *agentProcess) call(c zvm.Call) {
 		answered = true
 		delete(a.open, c.ID)
 		ans := zvm.AnswerOf(c.ID, req, resp, err)
-		recorded(ans)
+		recordAnswer(ans)
 		a.step(&ans)
 	}
 	hangup := a.hv.Call(a.members[c.Member], a.caller.Reaches, req, func(r smapi.Response, err error) {
@@ -172,8 +177,8 @@ func (a *agentProcess) call(c zvm.Call) {
 	a.open[c.ID] = hangup
 	a.m.After(c.Limit, func() {
 		if !answered && !a.over {
-			if h := a.open[c.ID]; h != nil {
-				h()
+			if hangup := a.open[c.ID]; hangup != nil {
+				hangup()
 			}
 			answer(smapi.Response{},
 				&smapi.TransportError{Function: c.Function, Kind: smapi.ErrLost, Err: smapi.ErrTimeout})
@@ -181,7 +186,9 @@ func (a *agentProcess) call(c zvm.Call) {
 	})
 }
 
-// Input is what an agent reads on standard input, as far as it matters here.
+// Input is what an agent reads on standard input, as far as it matters here. Port is the guest, and Members are the
+// addresses of the z/VM systems. OpenOff is how long an order of another node may still be executed. The other fields
+// are passed on to zvm.Plan.
 type Input struct {
 	Port, Action string
 	Members      []string
@@ -194,7 +201,7 @@ type Input struct {
 // Complete reports whether it names a guest and a system.
 func (in Input) Complete() bool { return in.Port != "" && len(in.Members) > 0 }
 
-// ReadInput reads it.
+// ReadInput parses the lines KEY=VALUE of an agent's standard input. It ignores unknown keys.
 func ReadInput(stdin string) Input {
 	in := Input{Action: agentproto.Reboot}
 	for line := range strings.Lines(stdin) {
@@ -219,15 +226,16 @@ func ReadInput(stdin string) Input {
 	return in
 }
 
-// Within has an agent run for no longer than its limit, as a machine does.
+// Within returns a program that is killed when its time limit is over, and then ends with method.TimedOut. Its end is
+// reported at most once, and not after the caller has killed it.
 func Within(m Machine, program method.Program) method.Program {
 	return func(a method.Start, ended func(method.Ended)) (kill func()) {
-		over, end := false, func() {}
+		over, killProgram := false, func() {}
 		kill = func() {
 			over = true
-			end()
+			killProgram()
 		}
-		end = program(a, func(e method.Ended) {
+		killProgram = program(a, func(e method.Ended) {
 			if !over {
 				over = true
 				ended(e)

@@ -1,6 +1,6 @@
-// Package vmsim is z/VM in virtual time: the simulated systems of package
-// zvmsim on the clock of a clustersim, and the core of fence_zvmip as a process
-// of a simulated machine. Package sim has it below its nodes.
+// Package vmsim runs z/VM in virtual time. It puts the simulated systems of package zvmsim on the clock of a
+// clustersim, and runs the core of fence_zvmip as a process of a simulated machine. In package sim, the nodes are its
+// guests. A "member" is one z/VM system of an SSI cluster, and SMAPI is the API that fence agents call.
 package vmsim
 
 import (
@@ -21,10 +21,10 @@ type Hypervisor struct {
 	epoch   time.Time
 	changed func(zvmsim.Changed)
 	core    *zvmsim.Core
-	conns   []*conn // those that are open
-	last    zvmsim.ConnID
+	conns   []*conn       // those that are open
+	last    zvmsim.ConnID // the ID of the newest connection
 	due     time.Duration // when the next Tick is scheduled, or -1
-	// Members are the names of its systems, addresses what fence devices call them.
+	// Members are the names of its systems. addresses has, at the same index, what fence devices call each one.
 	Members, addresses []string
 	// Unreachable says that the network carries nothing between the machines and z/VM.
 	Unreachable bool
@@ -44,6 +44,13 @@ const (
 	smapiPassword smapi.Secret = "SECRET"
 )
 
+const (
+	// maxResponse bounds a response of SMAPI, in bytes.
+	maxResponse = 1 << 16
+	// firstRetryPause is how long TCP waits before it first repeats an attempt to connect. It doubles each time.
+	firstRetryPause = time.Second
+)
+
 // Cluster is an SSI cluster, or one system that stands alone.
 type Cluster struct {
 	// Addresses are those of its members, as fence devices name them.
@@ -51,7 +58,7 @@ type Cluster struct {
 	Guests    []Guest
 }
 
-// Guest is a guest and the address of the member that it runs on.
+// Guest is a guest and the address of the member that it runs on, which must be one of Cluster.Addresses.
 type Guest struct{ Name, Address string }
 
 // zvmConfig describes clusters to package zvmsim. The members are called ZVM1, ZVM2 and so on.
@@ -101,6 +108,7 @@ func (h *Hypervisor) now() time.Time { return h.epoch.Add(h.sim.Now()) }
 // Do gives an event to z/VM, passes the resulting bytes and changes on, and schedules z/VM's next timer. An event
 // that z/VM refuses, such as the logon of a guest that is on, has no effect: random faults often come at such a time.
 func (h *Hypervisor) Do(ev zvmsim.Event) {
+	// The callbacks may call Do again, and the next Step reuses the slice. So it is copied.
 	for _, a := range slices.Clone(h.core.Step(h.now(), ev)) {
 		switch a := a.(type) {
 		case zvmsim.Changed:
@@ -119,20 +127,30 @@ func (h *Hypervisor) Do(ev zvmsim.Event) {
 			}
 		}
 	}
-	if at, ok := h.core.Next(); ok {
-		// A timer is needed only if none is set for an earlier time. A timer that has become needless is harmless.
-		if d := at.Sub(h.epoch); h.due < 0 || d < h.due {
-			h.due = max(d, h.sim.Now())
-			h.sim.At(h.due, func() {
-				if h.due == h.sim.Now() {
-					h.due = -1
-				}
-				h.Do(zvmsim.Tick{})
-			})
-		}
-	}
+	h.scheduleTick()
 }
 
+// scheduleTick sets a timer for the next thing that z/VM does by itself, unless one is set for that time or earlier.
+// A timer that has become needless is harmless.
+func (h *Hypervisor) scheduleTick() {
+	at, ok := h.core.Next()
+	if !ok {
+		return
+	}
+	next := at.Sub(h.epoch)
+	if h.due >= 0 && h.due <= next {
+		return
+	}
+	h.due = max(next, h.sim.Now())
+	h.sim.At(h.due, func() {
+		if h.due == h.sim.Now() {
+			h.due = -1
+		}
+		h.Do(zvmsim.Tick{})
+	})
+}
+
+// conn returns an open connection, or nil.
 func (h *Hypervisor) conn(id zvmsim.ConnID) *conn {
 	for _, c := range h.conns {
 		if c.id == id {
@@ -144,26 +162,27 @@ func (h *Hypervisor) conn(id zvmsim.ConnID) *conn {
 
 var errRefused = errors.New("connection refused")
 
+// end closes a connection, and gives its caller the response or an error.
 func (h *Hypervisor) end(c *conn, refused bool) {
 	h.conns = slices.DeleteFunc(h.conns, func(o *conn) bool { return o == c })
 	if refused {
 		c.done(smapi.Response{}, &smapi.TransportError{Kind: smapi.ErrConnect, Err: errRefused})
 		return
 	}
-	r, err := smapi.ReadResponse(bytes.NewReader(c.got), 1<<16)
+	r, err := smapi.ReadResponse(bytes.NewReader(c.got), maxResponse)
 	if err != nil {
 		err = &smapi.TransportError{Kind: smapi.ErrLost, Err: err}
 	}
 	c.done(r, err)
 }
 
-// Call sends a request to the member at an address; done is called once with what came back,
-// or never. The way there and back takes a moment. The function that is returned
-// hangs up. reaches is Caller.Reaches, and may be nil.
+// Call sends a request to the member at an address, after a millisecond. done is called once with what came back, or
+// never. The returned function hangs up. reaches reports whether the caller can reach an address now, and nil means
+// that it always can.
 func (h *Hypervisor) Call(
 	address string, reaches func(string) bool, req smapi.Request, done func(smapi.Response, error),
 ) (hangup func()) {
-	member := address // nobody answers there
+	member := address // An unknown address is not the name of any member, so nobody answers there.
 	if i := slices.Index(h.addresses, address); i >= 0 {
 		member = h.Members[i]
 	}
@@ -176,33 +195,32 @@ func (h *Hypervisor) Call(
 		return reaches != nil && !reaches(address)
 	}
 	h.conns = append(h.conns, c)
-	var connect func()
-	pause := time.Second // TCP's first one, which it doubles.
-	retried := false
-	connect = func() {
-		if c.cut() {
-			if h.conn(c.id) != nil {
-				h.sim.After(pause, connect)
-				pause *= 2
-				retried = true
-			}
-			return
-		}
-		if retried && h.conn(c.id) == nil {
-			return // The caller has given up.
-		}
-		h.Do(zvmsim.Connect{Conn: c.id, Member: member})
-		if h.conn(c.id) != nil {
-			req.User, req.Password = smapiUser, smapiPassword
-			h.Do(zvmsim.Request{Conn: c.id, Request: req})
-		}
-	}
-	h.sim.After(time.Millisecond, connect)
+	h.sim.After(time.Millisecond, func() { h.tryConnect(c, member, req, firstRetryPause) })
 	return func() {
 		if h.conn(c.id) != nil {
 			h.conns = slices.DeleteFunc(h.conns, func(o *conn) bool { return o == c })
 			h.Do(zvmsim.Hangup{Conn: c.id})
 		}
+	}
+}
+
+// tryConnect opens a connection and sends its request. While the network is cut, it tries again after pause, until the
+// caller hangs up. The first attempt is already on its way by then, so it arrives in any case.
+func (h *Hypervisor) tryConnect(c *conn, member string, req smapi.Request, pause time.Duration) {
+	if c.cut() {
+		if h.conn(c.id) != nil {
+			h.sim.After(pause, func() { h.tryConnect(c, member, req, 2*pause) })
+		}
+		return
+	}
+	isRetry := pause > firstRetryPause
+	if isRetry && h.conn(c.id) == nil {
+		return // The caller has given up.
+	}
+	h.Do(zvmsim.Connect{Conn: c.id, Member: member})
+	if h.conn(c.id) != nil { // z/VM may have refused the connection.
+		req.User, req.Password = smapiUser, smapiPassword
+		h.Do(zvmsim.Request{Conn: c.id, Request: req})
 	}
 }
 
@@ -224,7 +242,7 @@ func (h *Hypervisor) AddressOf(guest string) string {
 	return ""
 }
 
-// SetSystem puts the system at one of the addresses into a state.
+// SetSystem puts the system at an address into a state. The address must be one that New was given.
 func (h *Hypervisor) SetSystem(address string, state zvmsim.MemberState) {
 	h.Do(zvmsim.SetMember{Member: h.Members[slices.Index(h.addresses, address)], State: state})
 }

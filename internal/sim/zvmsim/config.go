@@ -1,3 +1,9 @@
+// This file describes the z/VM installation that is simulated. SMAPI is z/VM's management API, in which a guest is
+// called an "image". A pair such as 200/8 is the return code and the reason code of one of its answers. The file
+// AUTHLIST says who may call which function on which guests, and NAMELIST defines lists of names for it. An SSI
+// cluster consists of several z/VM systems, its "members", between which a guest can move. To "force" a guest is to
+// log it off without its cooperation.
+
 package zvmsim
 
 import (
@@ -9,9 +15,8 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// Config describes the simulated installation. Its zero values mean what they
-// say, so that a test can have guests that log off in no time; Default has
-// those of a running system.
+// Config describes the simulated installation. A zero delay means no delay, so that a test can have guests that log
+// off at once. Default returns realistic values.
 type Config struct {
 	// Systems are z/VM systems that know nothing of each other.
 	Systems []System
@@ -25,8 +30,7 @@ type Config struct {
 // System is one z/VM system, or the members of an SSI cluster with their
 // common directory.
 type System struct {
-	// Name is the name of the SSI cluster; of a system of one member it is
-	// only a label. Unique.
+	// Name is the name of the SSI cluster, and only a label for a system of one member. It must be unique.
 	Name string
 	// SSI makes a system of one member a cluster as well; with several members
 	// it is one in any case.
@@ -92,7 +96,7 @@ type Guest struct {
 type User struct {
 	Name     string
 	Password smapi.Secret
-	// Expired makes every request of the user 128/0.
+	// Expired says that the password has expired, so that every request of the user is answered with 128/0.
 	Expired bool
 }
 
@@ -140,8 +144,8 @@ type Switches struct {
 	// StatusStarFilters makes Image_Status_Query of "*" report those images
 	// that the requester may ask about; else it needs an entry for ALL.
 	StatusStarFilters bool
-	// PeerWins ignores the user id inside a request that comes from a peer
-	// whom CP vouches for; else a user id and password in it count.
+	// PeerWins ignores the user ID in a request whose sender z/VM's control program (CP) has already identified.
+	// Otherwise the user ID and password in the request count.
 	PeerWins bool
 	// StoppingIsActive answers Image_Activate of a guest that is being logged
 	// off with 200/8; else with 200/16.
@@ -206,8 +210,8 @@ func Default(guests ...string) Config {
 	return Config{Systems: []System{s}}
 }
 
-// DefaultOtherUsers makes the operator's log of two guests count up to the
-// "USERS = 60" of the manual's figure 21.
+// DefaultOtherUsers makes the operator's log of a system with two guests say "USERS = 60", like the real log that it
+// imitates (figure 21 of "the manual" in docs/dev/sources.md).
 const DefaultOtherUsers = 58
 
 // DefaultLevel is the functional level of z/VM 7.2.
@@ -247,7 +251,8 @@ func (c *Config) grant(user string, password smapi.Secret, functions ...string) 
 		for j := range s.Members {
 			m := &s.Members[j]
 			for _, f := range functions {
-				m.AuthList = append(m.AuthList, FormatEntry(Entry{smapi.Upper(user), allWord, smapi.Upper(f)})+"\n"...)
+				line := FormatEntry(Entry{smapi.Upper(user), allWord, smapi.Upper(f)}) + "\n"
+				m.AuthList = append(m.AuthList, line...)
 			}
 		}
 	}
@@ -256,7 +261,8 @@ func (c *Config) grant(user string, password smapi.Secret, functions ...string) 
 // ErrConfig is the cause of every error of Validate.
 var ErrConfig = errors.New("bad configuration")
 
-// An SSI cluster has four slots (IBM, "SSI Statement"), or up to eight since z/VM 7.3.
+// An SSI cluster has four slots for members (IBM, "SSI Statement"), or up to eight since z/VM 7.3. The simulated
+// status of a cluster lists at least usualSlots, even if some are empty.
 const usualSlots, maxMembers = 4, 8
 
 // Validate returns all faults of the configuration, joined.

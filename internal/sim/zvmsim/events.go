@@ -1,3 +1,10 @@
+// This file has the inputs (events) and outputs (actions) of Core, the state machine of the simulated z/VM. Server
+// turns network traffic into events, and carries out the actions.
+//
+// A member is one z/VM system of an SSI cluster, and has its own server for SMAPI, z/VM's management API. CP is the
+// hypervisor itself, and IUCV its channel between guests. A hook is a command that starts or stops the real machine
+// behind a simulated guest.
+
 package zvmsim
 
 import (
@@ -6,8 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// ConnID names a connection of a client; the shell gives each a number of its
-// own.
+// ConnID names a connection of a client. Whoever drives the core gives each connection its own number.
 type ConnID uint64
 
 // An Event is something that happens to the core. See Core.Step.
@@ -19,10 +25,9 @@ type Tick struct{}
 // Connect is a client that connects to a member. The core answers with Close if it refuses the client.
 type Connect struct {
 	Conn ConnID
-	// Member is whose server it is; "" means the first of the first system.
+	// Member is the one that the client connects to. "" means the first member of the first system.
 	Member string
-	// Peer is the user id of the client as CP vouches for it, over IUCV or
-	// what stands for it; else empty.
+	// Peer is the user ID of the client, which CP vouches for over IUCV or its substitute. Otherwise it is "".
 	Peer string
 	// Remote is the client's address for the audit.
 	Remote string
@@ -32,7 +37,7 @@ type Connect struct {
 type Request struct {
 	Conn    ConnID
 	Request smapi.Request
-	// Err is the error of smapi.ReadRequest if it has an answer.
+	// Err is set for a malformed request that the server answers with an error code, such as one with a wrong length.
 	Err error
 }
 
@@ -46,7 +51,7 @@ type HalfClose struct{ Conn ConnID }
 // HookDone says that the command for a Hook action has ended.
 type HookDone struct {
 	Ticket uint64
-	// Err is why it is not known to have done its work.
+	// Err is nil if the command has succeeded. Otherwise it may or may not have done its work.
 	Err error
 }
 
@@ -82,7 +87,7 @@ type SetMember struct {
 	State  MemberState
 }
 
-// AddFault adds a rule; the core answers with FaultAdded.
+// AddFault adds a rule that injects a fault; the core answers with FaultAdded.
 type AddFault struct{ Fault Fault }
 
 // RemoveFault removes the rule with that ID; 0 removes all.
@@ -179,8 +184,7 @@ type MemberChanged struct {
 	State  MemberState
 }
 
-// Operator is a line of a member's operator log, with its time, as in the
-// manual's figure 21.
+// Operator is a line of a member's operator log, with its time.
 type Operator struct {
 	Time         time.Time
 	Member, Line string

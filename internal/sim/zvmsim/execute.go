@@ -14,9 +14,10 @@ import (
 // member is one z/VM system of an SSI cluster. With pretend, a function returns its answer but changes nothing;
 // injected faults use that to report work that was not done. checkSyntax has accepted the parameters of each request,
 // so they are decoded here without checks. answer.arrayAt counts from 1, so 1 means an array at the start of the data.
+// The zero answer is a success. A system's Switches choose a behaviour where no source says what z/VM does.
 
-// execute does what a request asks for that was admitted. With pretend it
-// works out the answer and changes nothing.
+// execute carries out a request that has been admitted. withError gives a failure the output that Switches.Errors
+// asks for.
 func (c *Core) execute(j *job, pretend bool) answer {
 	return c.withError(j, c.executeFunction(j, pretend))
 }
@@ -187,7 +188,8 @@ func (c *Core) each(j *job, partlyFailed int, do func(*guest) (ret, reason int))
 		}
 		return rcImage, rsNoImage
 	}
-	if list := c.images(j); list != nil {
+	list := c.images(j) // It is nil unless the target is the name of a list.
+	if list != nil {
 		var failing []smapi.Failing
 		for _, name := range list {
 			if ret, reason := doByName(name); ret != rcOK {
@@ -269,8 +271,8 @@ func (c *Core) status(j *job) answer {
 	return a
 }
 
-// active returns the guest that the target names if it is active at the
-// member, with the codes if it is not.
+// active returns the guest that the request names, if it is active at the member. Otherwise it returns nil and the
+// usual error answer, which functions with codes of their own discard.
 func (c *Core) active(j *job) (*guest, answer) {
 	g := j.conn.member.sys.byName[smapi.Upper(j.req.Target)]
 	if g == nil || !c.visible(j.conn.member, g) {
@@ -286,9 +288,8 @@ func (c *Core) activateTime(j *job) answer {
 		return a
 	}
 	layouts := [...]string{"01/02/06", "01/02/2006", "06-01-02", "2006-01-02", "02/01/06"}
-	t := smapi.ActivateTime{
-		Image: g.name, Date: g.since.Format(layouts[j.req.Params[0]-1]), Time: g.since.Format(time.TimeOnly),
-	}
+	layout := layouts[j.req.Params[0]-1] // The only parameter is the number of a date format, from 1 to 5.
+	t := smapi.ActivateTime{Image: g.name, Date: g.since.Format(layout), Time: g.since.Format(time.TimeOnly)}
 	return answer{data: smapi.EncodeActivateTime(t)}
 }
 
@@ -378,7 +379,7 @@ func (c *Core) diskLinks(j *job) answer {
 	return answer{data: smapi.EncodeDiskLinks(links), arrayAt: 1}
 }
 
-// disk is a minidisk, with its addresses at its owner and at the guest that uses it.
+// disk is a minidisk. ownerAt is its device address at its owner, and at is that at the guest that uses it.
 type disk struct{ owner, ownerAt, at, mode string }
 
 // disks reads the statements "MDISK ADDRESS ... MODE" and "LINK OWNER ADDRESS ADDRESS MODE".
@@ -473,8 +474,8 @@ func (c *Core) authorizationList(j *job, pretend bool) answer {
 		if !pretend {
 			auth.entries = slices.Delete(auth.entries, i, i+1)
 		}
-	default:
-		b := smapi.AppendInt4(nil, 0)
+	default: // Authorization_List_Query
+		b := smapi.AppendInt4(nil, 0) // This is the length of the array, which is filled in below.
 		for _, have := range auth.entries {
 			selected := wildcard(e.Requester, have.Requester) && wildcard(e.Target, have.Target) &&
 				wildcard(e.Function, have.Function)
@@ -500,7 +501,7 @@ func appendGrant(dst []byte, auth *authority, e Entry) []byte {
 	for i, name := range []string{e.Requester, e.Target, e.Function} {
 		dst = smapi.AppendString(dst, name)
 		lookup := auth.list
-		if i == 2 {
+		if i == 2 { // Lists of functions are looked up differently from lists of guests.
 			lookup = auth.functionList
 		}
 		flag := byte(0)

@@ -1,3 +1,6 @@
+// This file has the rules that make the simulated SMAPI server misbehave, and their text form. SMAPI replies in two
+// parts: a request id at once, and then the response, which has a return code (rc) and a reason code (rs).
+
 package zvmsim
 
 import (
@@ -24,9 +27,8 @@ type Fault struct {
 	Skip int
 	// Count is how often the rule applies; 0 means without end.
 	Count int
-	// Probability, above 0 and below 1, is the chance that it applies to a
-	// request that matches; 0 means always. Skip and Count see only requests
-	// that drew the lot.
+	// Probability, above 0 and below 1, is the chance that the rule applies to a matching request. 0 and 1 mean
+	// always. Skip and Count see only the requests that chance has selected.
 	Probability float64
 	// Effect is what happens.
 	Effect
@@ -36,8 +38,8 @@ type Fault struct {
 type Execution int
 
 const (
-	// ExecuteDefault executes the request, unless the effect never gets to an
-	// answer of its own: then it does not.
+	// ExecuteDefault executes the request, unless the effect replaces the response with a code, or cuts the connection
+	// before it.
 	ExecuteDefault Execution = iota
 	// ExecuteYes executes the request.
 	ExecuteYes
@@ -111,7 +113,8 @@ type Effect struct {
 	Code           bool
 	Return, Reason int
 
-	// Async answers 592 and executes the request after AsyncTime.
+	// Async answers with the return code 592 (asynchronous operation started), and executes the request after
+	// AsyncTime.
 	Async     bool
 	AsyncTime time.Duration
 }
@@ -361,6 +364,7 @@ func (p *faultParser) applyDo() {
 		}
 		verbs[i].set(&p.f.Effect, &p.faultParams)
 		p.used = append(p.used, verbs[i].needs...)
+		// These verbs also take an optional parameter, which needs does not list.
 		switch word {
 		case "late", "async":
 			p.used = append(p.used, "delay")
@@ -431,7 +435,7 @@ func parseCode(s string) (int, error) {
 	return int(n), nil
 }
 
-// parseLengthChange reads "+N" and "-N" as changes, "=-N" and "N" as a value.
+// parseLengthChange reads "+N" and "-N" as changes, "=-N" and "N" as a value. ParseFault rejects an empty s.
 func parseLengthChange(s string) (LengthChange, error) {
 	kind := LengthSet
 	switch {
@@ -456,7 +460,8 @@ type ruleState struct {
 	hits int
 }
 
-// These tell pickFault to consider only the rules that refuse connections, or only the others.
+// These are the values of pickFault's argument refuse: it considers only the rules that refuse connections, or only
+// the others.
 const atConnect, atRequest = true, false
 
 // pickFault returns the first rule that applies, or nil, and counts the request against the rule's Skip or Count.

@@ -12,9 +12,14 @@ import (
 // Stopping; raising guest.gen cancels it. A hook is an external command that stops or starts whatever the guest stands
 // for. A logoff waits for its hook, and a ticket matches the hook's result to the guest. CP is z/VM's control program,
 // and a member is one z/VM system of an SSI cluster.
+//
+// guest.by is the z/VM user that carries out a change, such as a worker server of SMAPI, and guest.cause adds who has
+// asked for it. The handlers of SMAPI requests return a return code (rc...) and a reason code (rs...). With pretend,
+// they give the usual answer but change nothing, which is how a lost or late request is simulated. Switches select
+// among the ways in which a real z/VM may behave.
 
-// disabledWait is the reason of a GuestFailure for a kernel that stopped: any
-// number, no source has the codes.
+// disabledWait is the reason of a GuestFailure for a kernel that has stopped. The number is arbitrary, because no
+// documentation that we have lists the codes.
 const disabledWait = 1
 
 // operatorName is the user id of z/VM's primary system operator.
@@ -50,7 +55,7 @@ func delay(own *time.Duration, common time.Duration) time.Duration {
 	return common
 }
 
-// guestTimer makes the pending change due after d; timers before are void.
+// guestTimer makes the pending change due after d, and cancels any earlier timer of the guest.
 func (c *Core) guestTimer(g *guest, d time.Duration) {
 	g.gen++
 	g.deadline = c.now.Add(max(d, 0))
@@ -108,7 +113,7 @@ func (c *Core) abortRelocation(g *guest) {
 	if g.moveTo == nil {
 		return
 	}
-	reason := []byte{1} // No source has the codes.
+	reason := []byte{1} // The number is arbitrary, like disabledWait.
 	c.pushEvent(g, smapi.GuestEvent{Kind: smapi.GuestStays, Guest: g.name, Extra: reason})
 	c.publish(g.moveTo,
 		smapi.EncodeGuestEvents(smapi.GuestEvent{Kind: smapi.GuestStaysAway, Guest: g.name, Extra: reason}), g.name)
@@ -219,8 +224,8 @@ func (c *Core) users(m *member) int {
 	return n
 }
 
-// operatorLine writes to the operator's log in the form of the manual's figure
-// 21: the time, whose console it is, the class of the line, and the text.
+// operatorLine writes to the operator's log in z/VM's format: the time, whose console it is, the class of the line,
+// and the text.
 func (c *Core) operatorLine(m *member, format string, args ...any) {
 	c.emit(Operator{
 		Time: c.now, Member: m.name,
@@ -305,6 +310,8 @@ func (m *member) stateError() error {
 	return fmt.Errorf("%w: member %s is %v", ErrGuestState, m.name, m.state)
 }
 
+// logOff forces a guest off, as the operator would. Like logOn, relocate, die and panicked, it is an argument for
+// operate, so it takes a member even if it needs none.
 func (c *Core) logOff(g *guest, _ *member) error {
 	switch g.state {
 	case Off:

@@ -15,6 +15,9 @@ import (
 //  2. accept sends the request id, and queues the job if no worker server is free.
 //  3. begin checks the user's authority, and executes the function.
 //  4. finish sends the response after the worker's delay, and frees the worker.
+//
+// A reply has two parts: the request id, and later the response with its return and reason codes. The Effect of a
+// fault can delay, cut or corrupt either. Switches choose between the ways in which a real z/VM may behave.
 
 // job is one request on its way through a member.
 type job struct {
@@ -147,7 +150,7 @@ func (c *Core) work(j *job) answer {
 	e := &j.effect
 	how := e.execution()
 	a, granted := c.admit(j)
-	if e.Async {
+	if e.Async { // The answer only says that the operation has begun. c.ops keeps its state for later queries.
 		if !granted {
 			return a
 		}
@@ -166,7 +169,7 @@ func (c *Core) work(j *job) answer {
 			c.schedule(e.Late, timer{kind: timerLate, job: j})
 		}
 	}
-	if e.Code {
+	if e.Code { // The fault dictates the codes.
 		a = c.withError(j, answer{ret: e.Return, reason: e.Reason})
 	}
 	return a
@@ -259,10 +262,11 @@ func (c *Core) send(j *job, id, body bool) {
 		s.Wire.Length, s.Wire.Array, s.Wire.ArrayAt = e.Length, e.Array, j.answer.arrayAt-1
 		s.Wire.Cut, s.Wire.CutAt = e.Cut == CutInside, e.CutAt
 		if e.WrongID {
-			s.Response.ResponseID = j.id ^ 0x5a5a
+			s.Response.ResponseID = j.id ^ 0x5a5a // Any other id would do.
 		}
 		if e.Garbage {
-			s.Wire.Garbage = make([]byte, 16+len(j.answer.data))
+			const headerSize = 16 // length, request id, return code and reason code
+			s.Wire.Garbage = make([]byte, headerSize+len(j.answer.data))
 			for i := range s.Wire.Garbage {
 				s.Wire.Garbage[i] = byte(c.rng.Uint32())
 			}
@@ -344,7 +348,7 @@ func (p *paramChecker) number(n int) bool {
 	return false
 }
 
-// check takes the parameters of a function.
+// check takes the parameters of a function. After a parameter has been taken, p.field-1 is the number of its value.
 func (p *paramChecker) check(function string) {
 	switch function {
 	case smapi.ImageDeactivate:
@@ -356,7 +360,8 @@ func (p *paramChecker) check(function string) {
 		if !p.number(1) {
 			return
 		}
-		if format[0] < 1 || format[0] > 5 {
+		const dateFormats = 5 // The parameter selects one of them, counting from 1.
+		if format[0] < 1 || format[0] > dateFormats {
 			p.fail(p.field-1, smapi.SyntaxValue)
 		}
 	case smapi.QueryAsynchronousOperationDM, smapi.ResponseRecovery:
@@ -395,45 +400,45 @@ func keyword(params []byte, key string) string {
 func (c *Core) admit(j *job) (a answer, granted bool) {
 	m := j.conn.member
 	s := m.sys
-	no := func(ret, reason int) (answer, bool) {
+	deny := func(ret, reason int) (answer, bool) {
 		return c.withError(j, answer{ret: ret, reason: reason}), false
 	}
 	user := smapi.Upper(j.req.User)
 	anonymous := user == "" && j.req.Password == ""
+	// peer is the guest that has connected, if the transport vouches for it. It can take the place of a login.
 	peerCounts := s.Switches.PeerWins || anonymous
-	switch {
-	case j.conn.peer != "" && peerCounts:
+	if j.conn.peer != "" && peerCounts {
 		j.requester = j.conn.peer
-	default:
+	} else {
 		u := s.users[user]
 		if u == nil || !samePassword(u.Password, j.req.Password, s.Switches.PasswordAnyCase) {
-			return no(rcBadPassword, 0)
+			return deny(rcBadPassword, 0)
 		}
 		if u.Expired {
-			return no(rcPasswordExpired, 0)
+			return deny(rcPasswordExpired, 0)
 		}
 		j.requester = user
 	}
 	j.audit.User = j.requester
 	if containsFold(s.SecurityDenies, j.requester) {
-		return no(rcNotAuthorized, rsBySecurityManager)
+		return deny(rcNotAuthorized, rsBySecurityManager)
 	}
 	harmless := j.fn.Name == smapi.CheckAuthentication || j.fn.Name == smapi.QueryAPIFunctionalLevel
 	lenient := s.Switches.LenientCheck && harmless
 	if !lenient {
 		if m.auth.missing {
-			return no(rcNoAuthList, 0)
+			return deny(rcNoAuthList, 0)
 		}
 		if !c.authorized(j) {
-			return no(rcNotAuthorized, rsByAuthList)
+			return deny(rcNotAuthorized, rsByAuthList)
 		}
 	}
 	if j.fn.Directory {
 		if containsFold(s.DirectoryDenies, j.requester) {
-			return no(rcNotAuthorized, rsByDirectoryManager)
+			return deny(rcNotAuthorized, rsByDirectoryManager)
 		}
 		if s.DirectoryDown {
-			return no(rcDirectoryManager, rsUnavailable)
+			return deny(rcDirectoryManager, rsUnavailable)
 		}
 	}
 	return answer{}, true
@@ -481,7 +486,7 @@ func (c *Core) images(j *job) []string {
 	return items
 }
 
-// withError adds the output that comes with an error, as the switch says.
+// withError sets the output that comes with an error, as Switches.Errors says. A success is returned unchanged.
 func (c *Core) withError(j *job, a answer) answer {
 	if a.ret == 0 {
 		return a

@@ -32,10 +32,11 @@ type ServerConfig struct {
 	Clock platform.Clock
 	// WriteLimit bounds one write; 0 means DefaultWriteLimit.
 	WriteLimit time.Duration
-	// Wall measures that limit and RequestLimit; nil means the machine's clock.
+	// Wall is the clock for WriteLimit and RequestLimit, which concern real connections and not the simulated system.
+	// nil means the machine's clock.
 	Wall platform.Clock
 	// Observe, if set, sees every action in order. It is called with the core
-	// locked and must not call the Server; the value is its own.
+	// locked and must not call the Server; it may keep the action.
 	Observe func(Action)
 }
 
@@ -52,7 +53,7 @@ type Server struct {
 	mu    sync.Mutex
 	core  *Core
 	conns map[ConnID]*outbox
-	last  ConnID
+	last  ConnID // the ID of the newest connection
 
 	// wake tells the goroutine that the time of the next step has changed.
 	wake   chan struct{}
@@ -154,9 +155,9 @@ func (s *Server) pass(id ConnID, a Action) {
 
 // Client describes the peer of a connection.
 type Client struct {
-	// Member is whose server was called; "" means the first.
+	// Member names the z/VM system whose SMAPI server was called. "" means the first one.
 	Member string
-	// Peer is the user id that CP vouches for, over IUCV or its substitutes.
+	// Peer is the client's user ID, if z/VM vouches for it, as it does over IUCV, its channel between guests.
 	Peer string
 	// Remote is an address for the audit.
 	Remote string
@@ -232,7 +233,9 @@ func (x *Session) Serve(ctx context.Context, conn smapi.Conn) error {
 		return err
 	})
 	if err != nil {
-		if _, _, answer := smapi.RequestFault(err); !answer {
+		// A malformed request that has a return code goes to the core, which answers it.
+		_, _, hasReturnCode := smapi.RequestFault(err)
+		if !hasReturnCode {
 			return err
 		}
 	}
@@ -293,8 +296,8 @@ func (s *Server) reply(ctx context.Context, conn smapi.Conn, id ConnID, box *out
 			case <-box.ready:
 			case <-input:
 				s.Do(HalfClose{Conn: id})
-				// One that is gone is noticed when something is written to
-				// it, or, if nothing ever is, after a while.
+				// A client that is gone is noticed at the next write, or else when linger expires. With input set to
+				// nil, this case and its defer run only once.
 				input = nil
 				due, stop := s.cfg.Wall.After(s.cfg.WriteLimit)
 				defer stop()

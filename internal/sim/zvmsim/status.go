@@ -1,3 +1,7 @@
+// This file shows the state of the simulated z/VM, and saves and restores it. A "system" is either a single z/VM or an
+// SSI cluster, whose "members" are z/VM systems between which guests can move. A guest that is logged on is running. A
+// "hook" is an external command that stops or starts whatever a guest stands for. A "rule" injects a fault.
+
 package zvmsim
 
 import (
@@ -17,8 +21,8 @@ type GuestStatus struct {
 	Since time.Time `json:"since,omitzero"`
 	// Deadline is when Starting or Stopping ends, at the earliest.
 	Deadline time.Time `json:"deadline,omitzero"`
-	// Waiting says that a logoff waits for its hook, HookFailed that the hook
-	// has failed and that it waits to be asked again.
+	// Waiting says that a logoff is waiting for its hook. HookFailed says that the hook has failed, and that the
+	// logoff waits to be requested again.
 	Waiting    bool `json:"waiting_for_hook,omitempty"`
 	HookFailed bool `json:"hook_failed,omitempty"`
 	// Recycling says that it is logged on again afterwards.
@@ -33,11 +37,12 @@ type MemberStatus struct {
 	State  MemberState `json:"state"`
 	// Users is how many users are logged on.
 	Users int `json:"users"`
-	// Of all Workers, Busy have a request; Queued requests wait for one.
+	// Workers is the number of SMAPI's worker servers, Busy of those that have a request, and Queued of the requests
+	// that wait for one.
 	Workers int `json:"workers"`
 	Busy    int `json:"busy"`
 	Queued  int `json:"queued"`
-	// Entries is the number of AUTHLIST entries.
+	// Entries is the number of entries in AUTHLIST, which says who may call which function.
 	Entries int `json:"authlist_entries"`
 }
 
@@ -123,7 +128,7 @@ type Snapshot struct {
 	Version int `json:"version"`
 	// Time is when it was taken.
 	Time time.Time `json:"time"`
-	// RequestID is the last that was given.
+	// RequestID is the last ID that was assigned to a request.
 	RequestID uint32           `json:"request_id"`
 	Guests    []GuestSnapshot  `json:"guests"`
 	Members   []MemberSnapshot `json:"members"`
@@ -137,7 +142,7 @@ type GuestSnapshot struct {
 	State    string    `json:"state"`
 	Since    time.Time `json:"since,omitzero"`
 	Deadline time.Time `json:"deadline,omitzero"`
-	// By and Cause name who asked for the pending change.
+	// By is the z/VM user that carries out the pending change, and Cause adds who has asked for it.
 	By      string `json:"by,omitempty"`
 	Cause   string `json:"cause,omitempty"`
 	Recycle bool   `json:"recycle,omitempty"`
@@ -149,7 +154,7 @@ type MemberSnapshot struct {
 	State string `json:"state"`
 }
 
-// Snapshot returns what is to be remembered.
+// Snapshot returns the state that Restore needs.
 func (c *Core) Snapshot() Snapshot {
 	s := Snapshot{Version: 1, Time: c.now, RequestID: c.requestID}
 	for _, m := range c.members {
@@ -173,13 +178,12 @@ func (c *Core) Snapshot() Snapshot {
 
 // Restore puts guests and members into the states of a snapshot that was taken
 // from a core of a similar configuration; call it before the first Step.
-// Changes that were pending go on at now: they take as long as was left of them
-// when the snapshot was taken. What the configuration no longer has is
-// skipped; what the snapshot does not know stays as it is.
+// A logon or logoff that was pending continues, with the time that it had left when the snapshot was taken. What the
+// configuration no longer has is skipped; what the snapshot does not know stays as it is.
 func (c *Core) Restore(now time.Time, s Snapshot) []Warning {
-	c.out = c.out[:0]
+	c.out = c.out[:0] // c.warn collects the warnings here.
 	c.now = now
-	if s.RequestID <= math.MaxInt32 {
+	if s.RequestID <= math.MaxInt32 { // A request ID is a signed number in SMAPI, so a larger one is invalid.
 		c.requestID = max(c.requestID, s.RequestID)
 	}
 	for _, ms := range s.Members {
@@ -194,7 +198,7 @@ func (c *Core) Restore(now time.Time, s Snapshot) []Warning {
 	}
 	for _, gs := range s.Guests {
 		g, err := c.guest(gs.System, gs.Name)
-		i := slices.Index(states, gs.State)
+		i := slices.Index(states, gs.State) // The index of a name is its State.
 		if err != nil || i < 0 {
 			c.warn("the kept state of guest %q (%s) is skipped", gs.Name, gs.State)
 			continue

@@ -6,7 +6,9 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// Bytes returns the bytes of the reply, corrupted as s.Wire says.
+// Bytes returns the bytes to send. A SMAPI reply has two parts, the request ID and then the response, and s.ID and
+// s.Body say which of them to include. s.Wire has the faults that a test injects into the response: garbage in its
+// place, wrong lengths, or an early end.
 func (s *Send) Bytes() []byte {
 	var b []byte
 	if s.ID {
@@ -33,7 +35,8 @@ func (s *Send) Bytes() []byte {
 // request id, return and reason code.
 const responseHead = 16
 
-// corrupt changes the lengths in a response.
+// corrupt falsifies two 4-byte lengths in place: that of the whole response, and that of the array in its data.
+// ArrayAt is negative if there is no array.
 func (w *Wire) corrupt(resp []byte) {
 	change := func(at int, l LengthChange) {
 		if l.Kind != LengthUnchanged && at+4 <= len(resp) {

@@ -3,6 +3,9 @@
 // faults as data. It is what the applet smapid serves, and what tests of fence
 // agents and simulations of whole clusters put in z/VM's place.
 //
+// SMAPI is the management API of z/VM, and its files AUTHLIST and NAMELIST say who may call what. An SSI cluster is
+// a group of z/VM systems, its members, between which guests can move.
+//
 // Core decides. It has no clock, no goroutine and no socket: Step takes the
 // time and an event and returns what to do, and the same events with the same
 // seed give the same actions. Server drives a Core with a clock and speaks the
@@ -10,8 +13,8 @@
 //
 // The protocol follows IBM's "Systems Management Application Programming"; the
 // columns of AUTHLIST, the name of the worker server and the form of the
-// operator's log are those of "the manual" of docs/dev/sources.md (4.4.3, figure 21). Where no source
-// says what z/VM does, Switches has the choice.
+// operator's log are those of "Cluster Installation Using SNA HAO for RHEL on System z" (4.4.3, figure 21). Where no
+// source says what z/VM does, Switches has the choice.
 //
 // It is not a real z/VM: nothing runs inside its guests. A Hook lets each stand for
 // something that does.
@@ -134,18 +137,20 @@ type Core struct {
 	rng     *rand.Rand
 
 	now    time.Time
-	timers []timer
-	out    []Action
+	timers []timer  // earliest first
+	out    []Action // of the present Step
 
 	conns map[ConnID]*conn
 	// subscribers are the connections with an Event_Subscribe, by age.
 	subscribers []*conn
 	// requestID is the last one given; it is shared by all members.
 	requestID uint32
-	faultID   int
-	ticket    uint64
-	saved     []smapi.Response
-	ops       []operation
+	// faultID and ticket are the last numbers given to a fault and to a Hook action.
+	faultID int
+	ticket  uint64
+	// saved are the last responses, for Response_Recovery, and ops the last asynchronous operations.
+	saved []smapi.Response
+	ops   []operation
 }
 
 type system struct {
@@ -163,7 +168,7 @@ type member struct {
 	sys   *system
 	state MemberState
 	auth  authority
-	// busy has an entry for each worker server.
+	// busy has an entry for each worker server, and queue has the requests that wait for one.
 	busy  []bool
 	queue []*job
 }
@@ -178,11 +183,10 @@ type guest struct {
 	// member is where it is or was last logged on.
 	member *member
 	since  time.Time
-	// deadline is when Starting or Stopping ends; gen makes older timers void.
+	// deadline is when Starting or Stopping ends. A timer of the guest counts only if it has the present gen.
 	deadline time.Time
 	gen      uint64
-	// by is the server that caused the pending change, cause that with the
-	// user who asked for it.
+	// by is the server that caused the pending change. cause also names the user who asked for it.
 	by, cause string
 	// immediate says that Stopping was asked for at once.
 	immediate bool
@@ -211,13 +215,14 @@ type conn struct {
 type timerKind int
 
 const (
-	timerGuest timerKind = iota
-	timerMove
-	timerAccept
-	timerFinish
-	timerLate
+	timerGuest  timerKind = iota // ends Starting or Stopping of a guest
+	timerMove                    // ends the relocation of a guest
+	timerAccept                  // sends the ID of a request, and looks for a worker
+	timerFinish                  // sends the response, and frees the worker
+	timerLate                    // executes a request after its answer has gone out
 )
 
+// timer is something that is due later. It has guest and gen for the first two kinds, and job for the others.
 type timer struct {
 	at    time.Time
 	kind  timerKind
@@ -226,6 +231,7 @@ type timer struct {
 	job   *job
 }
 
+// operation is the state of an asynchronous request, which clients can query.
 type operation struct {
 	id           uint32
 	done, failed bool
@@ -272,7 +278,7 @@ func (c *Core) addSystem(cfg System) {
 	}
 	for i, gc := range cfg.Guests {
 		g := &guest{name: smapi.Upper(gc.Name), sys: s, def: gc, member: s.members[0]}
-		// The first guest sits at L0003, as CNODE1 does in figure 21.
+		// The first guest sits at L0003, as CNODE1 does in the figure that the package comment cites.
 		g.terminal = fmt.Sprintf("L%04X", i+3)
 		if m := findMember(s.members, gc.Member); m != nil {
 			g.member = m
@@ -449,6 +455,7 @@ func (c *Core) handle(ev Event) error {
 	case AddFault:
 		c.emit(FaultAdded{c.addFault(ev.Fault)})
 	case RemoveFault:
+		// The ID 0 removes all faults.
 		n := len(c.faults)
 		c.faults = slices.DeleteFunc(c.faults, func(r *ruleState) bool { return ev.ID == 0 || r.ID == ev.ID })
 		if len(c.faults) == n && ev.ID != 0 {
@@ -487,7 +494,7 @@ func (c *Core) connect(ev Connect) {
 		turnAway(EndReset)
 	case m.state == MemberFull:
 		turnAway(EndSilence)
-	case c.pickFault(atConnect, "", "", m.name, "") != nil:
+	case c.pickFault(atConnect, "", "", m.name, "") != nil: // No function, target or user is known yet.
 		turnAway(EndReset)
 	default:
 		c.conns[ev.Conn] = &conn{id: ev.Conn, member: m, peer: smapi.Upper(ev.Peer), remote: ev.Remote}

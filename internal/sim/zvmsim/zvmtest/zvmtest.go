@@ -56,7 +56,7 @@ func Start(t testing.TB, cfg zvmsim.Config) *Sim {
 // called as well.
 func StartWith(t testing.TB, cfg zvmsim.Config, sc zvmsim.ServerConfig) *Sim {
 	t.Helper()
-	core, _, err := zvmsim.New(cfg)
+	core, _, err := zvmsim.New(cfg) // The warnings are only about authorization lines that match nothing.
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -80,14 +80,14 @@ func StartWith(t testing.TB, cfg zvmsim.Config, sc zvmsim.ServerConfig) *Sim {
 	return s
 }
 
-// Actions returns all that the core wanted done so far.
+// Actions returns the actions that the simulator's state machine has emitted so far.
 func (s *Sim) Actions() []zvmsim.Action {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return append([]zvmsim.Action(nil), s.actions...)
 }
 
-// State returns the state of a guest.
+// State returns the state of a guest, or -1 if there is no such guest.
 func (s *Sim) State(guest string) zvmsim.State {
 	state := zvmsim.State(-1)
 	s.View(func(c *zvmsim.Core) {
@@ -98,8 +98,8 @@ func (s *Sim) State(guest string) zvmsim.State {
 	return state
 }
 
-// Dialer returns a dialer to the servers of a member, "" for the first. peer
-// is the user id that CP vouches for, as over IUCV; "" as over TCP.
+// Dialer returns a dialer to the SMAPI servers of a z/VM system. member names it, or is "" for the first. peer is the
+// user ID of the caller, which z/VM knows on an IUCV connection. With "", the connection is like one over TCP.
 func (s *Sim) Dialer(member, peer string) smapi.Dialer { return dialer{s, member, peer} }
 
 type dialer struct {
@@ -117,13 +117,14 @@ func (d dialer) Dial(ctx context.Context) (smapi.Conn, error) {
 	}
 	session, err := d.sim.Accept(zvmsim.Client{Member: d.member, Peer: d.peer, Remote: "sim"})
 	switch {
-	case errors.Is(err, zvmsim.ErrFull):
+	case errors.Is(err, zvmsim.ErrFull): // A server whose queue is full does not answer at all.
 		<-ctx.Done()
 		return nil, fail(syscall.ETIMEDOUT)
 	case err != nil:
 		return nil, fail(syscall.ECONNREFUSED)
 	}
 	client, server := net.Pipe()
+	// The client notices a failure of Serve as a closed connection.
 	d.sim.wg.Go(func() { _ = session.Serve(d.sim.ctx, server) })
 	return client, nil
 }
