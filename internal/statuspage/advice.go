@@ -2,6 +2,10 @@
 // or "haobox cluster start --alone". If that node is in fact alive, following the advice runs its services twice. So
 // the advice is given only if a search has found no sign of life, such as a write to the quorum disk or an answer from
 // the node's address. Such a node is "silent". No other message names those commands.
+//
+// Facts are the answers of this node's daemons. Facts.RGManager and Facts.Fenced are errors, so nil means that the
+// daemon has answered. Facts.Status is nil if neither rgmanager nor corosync has. A "victim" is a node that must be
+// fenced.
 
 package statuspage
 
@@ -121,10 +125,11 @@ func (f Facts) awaits(n api.Node) bool {
 	if f.Status.Quorate {
 		return f.fencingIsStuck(n.Name)
 	}
-	return !n.Online && !n.QDisk
+	return !n.Online && !n.QDisk // The list of nodes also has the quorum disk.
 }
 
-// starting reports whether the cluster is starting. It then fences no node that it has never seen.
+// starting reports whether the cluster is starting, which is assumed until rgmanager answers and has a configuration.
+// It then fences no node that it has never seen.
 func (f Facts) starting() bool {
 	return f.RGManager != nil || f.Status == nil || f.Status.ConfigVersion == 0
 }
@@ -142,7 +147,7 @@ func (f Facts) fencingIsStuck(node string) bool {
 	})
 }
 
-// confirmOff is the remedy for the wait for a victim.
+// confirmOff returns the advice for a cluster that waits for a victim to be fenced. f.Status must not be nil.
 func (f Facts) confirmOff(node string) string {
 	if !f.Status.Quorate || !f.fencingIsStuck(node) {
 		return `"haobox why ` + node + `" shows how its fencing is going`
@@ -150,7 +155,8 @@ func (f Facts) confirmOff(node string) string {
 	return f.Signs.advise(`if it is off, confirm that with "haobox fence confirm `+node+`"`, node)
 }
 
-// startAlone is the remedy for the wait for nodes that have not started. The command would fence all of them.
+// startAlone returns the advice for a cluster that waits for nodes that have not started. "haobox cluster start
+// --alone" would fence all of them.
 func (f Facts) startAlone() string {
 	nodes := f.Awaited()
 	if sign := f.Signs.onlyAddress(nodes); sign.Node != "" {
@@ -161,6 +167,7 @@ func (f Facts) startAlone() string {
 		nodes...)
 }
 
+// quorumRemedy returns the advice for a cluster without quorum. If no node is missing, the votes must be wrong.
 func (f Facts) quorumRemedy() string {
 	if f.Awaited() == nil {
 		return `check the votes with "haobox node list", and correct them with "haobox config edit"`

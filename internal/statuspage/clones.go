@@ -1,6 +1,9 @@
 // This file shows and judges clones. A clone is a service with an instance on each of several nodes, such as a
 // replicated database. A "role" is the service with <promote>, which makes the instance on its node the primary. The
 // "synchronous standby" is the instance that every commit waits for, so a failover to it loses nothing.
+//
+// To judge something means to add its problems to the page, and to give it a level. The levels are ordered: LevelGood,
+// then LevelBusy for what ends by itself, then LevelBad.
 
 package statuspage
 
@@ -32,7 +35,7 @@ type Instance struct {
 	Flags []string  `json:"flags,omitempty"`
 	// Health says whether it serves.
 	Health Serving `json:"health,omitzero"`
-	// Role is as in api.Service.
+	// Role says whether the instance is promoted, with the values of api.Service.Role.
 	Role string `json:"role,omitempty"`
 	// Synchronous says that it is the standby that has every acknowledged commit.
 	Synchronous bool `json:"synchronous,omitempty"`
@@ -42,7 +45,7 @@ type Instance struct {
 	Remote bool `json:"remote,omitempty"`
 	// Unneeded says that it is stopped for no fault of its own.
 	Unneeded bool `json:"unneeded,omitempty"`
-	// Why is what ServiceRow.Why is for a service.
+	// Why says what is wrong with it, or what it is waiting for.
 	Why string `json:"why,omitempty"`
 }
 
@@ -84,6 +87,7 @@ func (c Instance) Lag() string {
 	return text
 }
 
+// size formats a number of bytes. It moves to the next unit only from 10 of those on, so that two digits are left.
 func size(bytes uint64) string {
 	unit := 0
 	for ; bytes >= 10<<10 && unit < 4; unit++ {
@@ -175,10 +179,12 @@ func FailoverOf(st *api.Status, g *api.Service) *Failover {
 	if data == nil || g.InstanceOf != "" {
 		return nil
 	}
-	if g.State != api.ServiceStarted || g.Wait.For != "" {
+	knownToRun := g.State == api.ServiceStarted && g.Wait.For == ""
+	if !knownToRun {
 		return nil
 	}
 	standby := st.Node(data.SyncStandby)
+	// A shortfall is something that the node lacks for a start. One that names no service concerns them all.
 	unready := standby != nil && slices.ContainsFunc(standby.Lacks, func(x api.Shortfall) bool {
 		return x.Service == "" || x.Service == g.Name
 	})
@@ -188,8 +194,8 @@ func FailoverOf(st *api.Status, g *api.Service) *Failover {
 	case hasStandby && wouldFail:
 		return noFailover("a failover to " + data.SyncStandby + " would fail now")
 	case hasStandby:
-		return promise(data, g.OwnerName)
-	case data.Synchronous:
+		return promise(data, g.OwnerName) // It says what a failover to the standby would lose, if anything.
+	case data.Synchronous: // rgmanager chooses the standby, and has none. In the cases below, an OCF agent decides.
 		return noFailover("a failover is not possible now")
 	case len(data.Eligible) == 0: // Some agents give scores only once the promoted instance is gone.
 		return noFailover("the agent reports no other instance that can be promoted")
@@ -212,42 +218,45 @@ func (j *serviceJudge) cloneRow(name string) ServiceRow {
 	// instance is then judged in the name of the clone.
 	allUnneeded := !slices.ContainsFunc(row.Instances, func(c Instance) bool { return !c.Unneeded })
 	for i, g := range all {
-		c := &row.Instances[i]
+		c := &row.Instances[i] // InstancesOf keeps the order of all.
 		speaksForClone := allUnneeded && i == 0
 		if c.Unneeded && !speaksForClone {
 			continue
 		}
 		inTransition := g.State == api.ServiceStarting || g.State == api.ServiceStopping
 		if inTransition && g.Reason != "" {
-			g.State = api.ServiceStopped // so that the problem does not end with each attempt
+			// A retry after a failure is judged as stopped, so that the problem stays during each attempt. g is a
+			// copy.
+			g.State = api.ServiceStopped
 			g.Wait = api.Wait{For: api.WaitForRetry, Text: "it failed, and will be retried"}
 		}
-		own := j.row(g)
-		c.State, c.Why = own.State, own.Why()
-		c.Level = max(own.Level, j.judgeStream(g, c), j.judgeData(g, c))
+		instanceRow := j.row(g)
+		c.State, c.Why = instanceRow.State, instanceRow.Why()
+		c.Level = max(instanceRow.Level, j.judgeStream(g, c), j.judgeData(g, c))
 		row.Level = max(row.Level, c.Level)
-		if own.Health.InDoubt() {
-			own.Health.Text = c.Name + " " + own.Health.Text
+		if instanceRow.Health.InDoubt() {
+			instanceRow.Health.Text = c.Name + " " + instanceRow.Health.Text
 		}
-		row.Health = row.Health.worse(own.Health)
-		if own.Since.After(row.Since) {
-			row.Since = own.Since
+		row.Health = row.Health.worse(instanceRow.Health)
+		if instanceRow.Since.After(row.Since) {
+			row.Since = instanceRow.Since
 		}
-		row.Promotes = own.Promotes
-		row.Failures += own.Failures
-		if own.Waits != "" && row.Waits == "" {
-			row.Waits, row.Reason, row.Remedy = c.Node+": "+own.Waits, own.Reason, own.Remedy
+		row.Promotes = instanceRow.Promotes
+		row.Failures += instanceRow.Failures
+		if instanceRow.Waits != "" && row.Waits == "" {
+			row.Waits, row.Reason, row.Remedy = c.Node+": "+instanceRow.Waits, instanceRow.Reason, instanceRow.Remedy
 		}
 	}
-	sum := st.Summary(name)
-	row.State, row.Flags = sum.State.String(), sum.Flags.Names()
-	if sum.State != api.ServiceFailed && row.Nodes() != nil {
+	summary := st.Summary(name)
+	row.State, row.Flags = summary.State.String(), summary.Flags.Names()
+	if summary.State != api.ServiceFailed && row.Nodes() != nil {
 		row.State = api.ServiceStarted.String()
 	}
 	return row
 }
 
-// settling returns LevelBusy while replication may still be starting after the last of some transitions.
+// settling returns the level of missing replication: LevelBusy until slowAfter has passed since the latest of some
+// transitions, because it may still be starting, and LevelBad after that.
 func (j *serviceJudge) settling(times ...time.Time) api.Level {
 	if j.f.Now.Sub(slices.MaxFunc(times, time.Time.Compare)) < slowAfter {
 		return api.LevelBusy
@@ -266,21 +275,24 @@ func (j *serviceJudge) judgeStream(g api.Service, c *Instance) api.Level {
 	if !primaryWouldListIt {
 		return api.LevelGood
 	}
+	// ProblemBypassed means that the primary cannot make its commits wait for a standby, and so does not list it.
 	if reports(role.Replication.On(role.OwnerName), resource.ProblemBypassed) {
 		c.Why = "it cannot become the synchronous standby"
 		return api.LevelBusy // The primary's problem has the cause.
 	}
-	x := api.Problem{Level: j.settling(g.Transition, role.Transition), Kind: KindNotStreaming, Object: c.Name,
+	problem := api.Problem{Level: j.settling(g.Transition, role.Transition), Kind: KindNotStreaming, Object: c.Name,
 		Text: c.Name + " is not replicating from " + role.OwnerName + ", or is falling behind"}
-	if x.Level == api.LevelBad {
-		x.Remedy = "check the network between them; rgmanager.log on " + c.Node + " shows what the instance is doing"
+	if problem.Level == api.LevelBad {
+		problem.Remedy = "check the network between them; rgmanager.log on " + c.Node +
+			" shows what the instance is doing"
 	}
-	j.add(x)
+	j.add(problem)
 	c.Why = "it is not replicating, or is falling behind"
-	return x.Level
+	return problem.Level
 }
 
-// judgeFailover adds the problem of a role without a synchronous standby.
+// judgeFailover completes the row of a role. It adds a problem if the role has no synchronous standby, or if its
+// commits wait for the fencing of that standby.
 func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	if g.Replication == nil {
 		return
@@ -297,56 +309,60 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	}
 	lacksStandby := g.Replication.Synchronous && g.Replication.SyncStandby == ""
 	if row.Failover == nil || !lacksStandby {
-		return // judgeData tells of a standby that is unfit
+		return // A standby that exists but could not be promoted is reported by judgeData.
 	}
-	x := api.Problem{Level: api.LevelBad, Kind: KindNoFailover, Object: row.Name,
+	problem := api.Problem{Level: api.LevelBad, Kind: KindNoFailover, Object: row.Name,
 		Text: row.Name + " has no synchronous standby: a failover is not possible now"}
 	for _, name := range g.Replication.Instances {
-		x.Remedy = "bring another instance of " + shortName(name) + " back; " +
+		problem.Remedy = "bring another instance of " + shortName(name) + " back; " +
 			`"haobox service show ` + shortName(name) + `" shows what each one is waiting for`
 		for _, other := range j.f.Status.Instances(name) {
 			mayBecomeStandby := other.State.Running() && other.Owner != g.Owner && other.Reason == ""
 			if mayBecomeStandby {
-				x.Level = min(x.Level, j.settling(g.Transition, other.Transition))
+				problem.Level = min(problem.Level, j.settling(g.Transition, other.Transition))
 			}
 		}
 	}
 	// No remedy is given while a standby may still come, or if the primary's own problem has the cause.
-	if x.Level != api.LevelBad || reports(g.Replication.On(g.OwnerName), resource.ProblemBypassed) {
-		x.Remedy = ""
+	if problem.Level != api.LevelBad || reports(g.Replication.On(g.OwnerName), resource.ProblemBypassed) {
+		problem.Remedy = ""
 	}
-	row.Level = max(row.Level, x.Level)
-	j.add(x)
+	row.Level = max(row.Level, problem.Level)
+	j.add(problem)
 }
 
-// ofRelation is ofWait for the obstacles that come from clones, roles and the order of services.
+// ofRelation returns the problem of a service that waits for an instance, a promotion or another service. The caller
+// adds the text.
 func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 	name, on := shortName(g.ConfiguredName()), g.Wait.On
-	x := api.Problem{Level: api.LevelBad}
+	problem := api.Problem{Level: api.LevelBad}
 	switch g.Wait.For {
 	case api.WaitForInstance:
-		x.Kind, x.Level = KindWaitDependency, api.LevelBusy
-		x.Remedy = `"haobox why ` + name + `" shows which instance`
+		problem.Kind, problem.Level = KindWaitDependency, api.LevelBusy
+		problem.Remedy = `"haobox why ` + name + `" shows which instance`
 		// A disabled instance will not start by itself. Wait.On has only its node, so its clone is found in the text.
 		for _, c := range j.f.Status.Services {
 			needed := g.Replication == nil || slices.Contains(g.Replication.Instances, c.InstanceOf)
 			awaited := needed && c.InstanceOn == on && strings.Contains(g.Wait.Text, shortName(c.InstanceOf))
 			if awaited && c.State == api.ServiceDisabled {
-				x.Level, x.Remedy = api.LevelBad, `start both with "haobox service start `+shortName(c.InstanceOf)+`"`
+				problem.Level = api.LevelBad
+				problem.Remedy = `start both with "haobox service start ` + shortName(c.InstanceOf) + `"`
 			}
 		}
 	case api.WaitForService:
-		x.Kind, x.Level, x.Remedy = KindWaitDependency, api.LevelBusy, `see "haobox why `+shortName(on)+`"`
+		problem.Kind, problem.Level = KindWaitDependency, api.LevelBusy
+		problem.Remedy = `see "haobox why ` + shortName(on) + `"`
 	case api.WaitForPromotable:
-		x.Kind, x.Remedy = KindWaitEligible, eligibleRemedy(g)
+		problem.Kind, problem.Remedy = KindWaitEligible, eligibleRemedy(g)
 	case api.WaitForDecision:
-		x.Kind, x.Remedy = KindWaitDecision, decisionRemedy(g)
+		problem.Kind, problem.Remedy = KindWaitDecision, decisionRemedy(g)
 	default:
-		x.Level, x.Kind = api.LevelBusy, KindChanging
+		problem.Level, problem.Kind = api.LevelBusy, KindChanging
 	}
-	return x
+	return problem
 }
 
+// eligibleRemedy says what to do about a role that has no instance which may be promoted.
 func eligibleRemedy(g api.Service) string {
 	promote := `"haobox service promote ` + shortName(g.Name) + ` NODE`
 	switch {

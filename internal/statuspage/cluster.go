@@ -1,6 +1,10 @@
 // This file turns the answers of the daemons into the input of package whatif, which says what the cluster would
 // survive. The "arbiter" is the quorum disk or the quorum device. The "engine" is what provides membership and quorum,
-// normally corosync. A "proof" is the result of the last test of a node's fence devices.
+// normally corosync. A "proof" is the result of the last test of a node's fence devices. The "layout" has the sites
+// and fence methods of cluster.conf, and only rgmanager reports it. An SSI cluster is a group of z/VM systems between
+// which a guest can move.
+//
+// Status.Nodes also has an entry for the arbiter. QDisk is set in it for both kinds, and Qnetd only for the device.
 
 package statuspage
 
@@ -15,7 +19,7 @@ import (
 // noForecast is the reason why nothing is promised without rgmanager's answer.
 const noForecast = "rgmanager cannot predict what would happen"
 
-// diskWorks reports whether this node can count on the quorum disk. d may be nil.
+// diskWorks reports whether the quorum disk votes on this node, or would if its master were gone. d may be nil.
 func diskWorks(d *api.DiskStatus) bool {
 	if d == nil {
 		return false
@@ -30,7 +34,7 @@ func keepsDiskInSplit(d *api.DiskStatus, id int) bool {
 	if d == nil || d.Unreachable {
 		return false
 	}
-	isMaster := d.Master == id && d.Successor == 0
+	isMaster := d.Master == id && d.Successor == 0 // With a successor, it is handing the role over.
 	return isMaster && len(d.Routed) < 2
 }
 
@@ -61,8 +65,8 @@ func (f Facts) Cluster() whatif.Cluster {
 	return c
 }
 
-// Recorded returns a Facts.Schedule that looks forecasts up by the String of their departure. One that is missing has
-// a gap.
+// Recorded returns a Facts.Schedule that looks forecasts up by the String of their departure. For a missing one, it
+// returns a "gap", which is a reason why the cluster cannot be said to survive.
 func Recorded(known map[string]whatif.Forecast) func(whatif.Departure) whatif.Forecast {
 	return func(d whatif.Departure) whatif.Forecast {
 		forecast, found := known[d.String()]
@@ -73,7 +77,8 @@ func Recorded(known map[string]whatif.Forecast) func(whatif.Departure) whatif.Fo
 	}
 }
 
-// layoutOf returns a node of the layout. Without one, it is in no site, and has the methods that its proof names.
+// layoutOf returns a node as the layout describes it, with the votes that it has now. Without a layout, the node is in
+// no site, and has the methods that its proof names. They are assumed to depend on its hypervisor.
 func (f Facts) layoutOf(n api.Node) whatif.Node {
 	node := whatif.Node{Name: n.Name, ID: int(n.ID)}
 	if l := f.Status.Layout; l != nil {
@@ -89,17 +94,20 @@ func (f Facts) layoutOf(n api.Node) whatif.Node {
 	return node
 }
 
+// stateOf returns the present condition of a node. n is its status, and node its entry in the layout.
 func (f Facts) stateOf(n api.Node, node whatif.Node, arbiter whatif.Arbiter) whatif.State {
 	s := whatif.State{Offline: !n.Online, Unfenceable: f.unfenceable(n.Name), NoArbiter: !f.hasArbiter(n, arbiter)}
 	s.Standby = n.Standby
-	proof, _ := f.reachableProof(n.Name)
-	noWatchdog := f.Disk != nil && slices.Contains(f.Disk.Unfenceable, int(n.ID)) // The proof may be minutes old.
+	proof, _ := f.reachableProof(n.Name) // The second result is only a text for people.
+	// Fencing through the quorum disk needs a watchdog. qdiskd knows about that now, and the proof may be minutes old.
+	noWatchdog := f.Disk != nil && slices.Contains(f.Disk.Unfenceable, int(n.ID))
 	for _, m := range node.Methods {
 		lacksWatchdog := noWatchdog && slices.Contains(m.Needs, whatif.NeedsQuorumDisk)
 		if !proof.MethodWorks(m.Name) || lacksWatchdog {
 			s.Unproven = append(s.Unproven, m.Name)
 		}
 	}
+	// A guest of an SSI cluster can be on any of its systems, so only its own report says where it is.
 	if node.Hypervisor == whatif.ZVM && len(node.Hosts) > 1 {
 		if i := slices.IndexFunc(f.Reports, func(r api.NodeReport) bool { return r.Node == n.Name }); i >= 0 {
 			s.Host = f.Reports[i].LPAR
@@ -120,7 +128,7 @@ func (f Facts) votingDevice() *api.Node {
 // hasArbiter reports whether a member could get the votes of the quorum disk or the quorum device.
 func (f Facts) hasArbiter(n api.Node, arbiter whatif.Arbiter) bool {
 	if arbiter.Votes > 0 && f.votingDevice() == nil {
-		return false
+		return false // cluster.conf has an arbiter, but the engine does not count its votes.
 	}
 	if !arbiter.Disk {
 		return n.DeviceVote && !f.reported(KindQdeviceNotVoting, n.Name)
@@ -154,7 +162,7 @@ func (f Facts) obstacle() string {
 	switch {
 	case !st.Quorate:
 		return "there is no quorum"
-	case f.starting() || st.Quorum == 0:
+	case f.starting() || st.Quorum == 0: // rgmanager or the number of votes for quorum is not available yet.
 		return noForecast
 	case !fencedWorks:
 		return "fenced is not working on this node"
@@ -171,6 +179,7 @@ func (f Facts) obstacle() string {
 			return "fence device " + x.Object + " may fail without a member of its SSI cluster"
 		}
 	}
+	// silence names a daemon that hangs, or another reason why the report of a member cannot be relied on.
 	return cmp.Or(f.unsettledNode(), reported.silence())
 }
 

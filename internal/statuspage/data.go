@@ -58,32 +58,36 @@ func missingSlots(standby, primary resource.Health) []string {
 	})
 }
 
-// judgeData adds the problems that the checks of a synchronous instance have seen, and returns the worst level.
-func (j *serviceJudge) judgeData(g api.Service, c *Instance) (worst api.Level) {
-	i := slices.IndexFunc(j.f.Status.Services, func(role api.Service) bool { return promotes(&role, g.InstanceOf) })
-	if i < 0 || g.State != api.ServiceStarted {
+// judgeData adds the problems that the checks of a database's instance have seen, and returns the worst level. service
+// is the instance as rgmanager reports it, and row is its row on the page. A minor problem gets LevelBusy, which lies
+// between good and bad.
+func (j *serviceJudge) judgeData(service api.Service, row *Instance) (worst api.Level) {
+	isRole := func(s api.Service) bool { return promotes(&s, service.InstanceOf) }
+	i := slices.IndexFunc(j.f.Status.Services, isRole)
+	if i < 0 || service.State != api.ServiceStarted {
 		return api.LevelGood
 	}
-	role := j.f.Status.Services[i]
+	role := j.f.Status.Services[i] // promotes has checked that its Replication is not nil.
 	add := func(level api.Level, kind api.ProblemKind, text, remedy string) {
-		j.add(api.Problem{Level: level, Kind: kind, Object: c.Name, Text: c.Name + text, Remedy: remedy})
+		j.add(api.Problem{Level: level, Kind: kind, Object: row.Name, Text: row.Name + text, Remedy: remedy})
 		worst = max(worst, level)
 	}
-	d := role.Replication.On(g.InstanceOn)
-	named := slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool {
+	d := role.Replication.On(service.InstanceOn)
+	// A stall that is among the problems is added by the loop below.
+	stallListed := slices.ContainsFunc(d.Health.Problems, func(p resource.Problem) bool {
 		return p.Text == d.Health.Stalled
 	})
 	switch {
-	case d.Health.Stalled != "" && !named:
+	case d.Health.Stalled != "" && !stallListed:
 		add(api.LevelBad, KindDiskStalled, " is stalled: "+d.Health.Stalled, "check the storage on "+d.Node)
 	case d.Health.Unfit != "":
 		add(api.LevelBad, KindStandbyUnfit, " could not be promoted: "+d.Health.Unfit, "fix that on "+d.Node)
-	case d.Stale && c.Follower != nil:
+	case d.Stale && row.Follower != nil:
 		add(api.LevelBusy, KindStandbyStale, " is lagging in replay, so it does not get the read-only address", "")
 	}
 	for _, p := range d.Health.Problems {
 		if p.Kind == resource.ProblemCommitsWait && role.Replication.AwaitsFencing != "" {
-			continue // judgeFailover knows more.
+			continue // The commits wait for a fencing, which judgeFailover reports.
 		}
 		level := api.LevelBad
 		if p.Minor {
@@ -91,18 +95,18 @@ func (j *serviceJudge) judgeData(g api.Service, c *Instance) (worst api.Level) {
 		}
 		add(level, api.ProblemKind(p.Kind), ": "+p.Text, p.Remedy)
 	}
-	primary := role.Replication.On(role.OwnerName).Health.Digests
-	if clientsDiffer(d.Health.Digests, primary) && !d.Remote {
+	primary := role.Replication.On(role.OwnerName).Health
+	if clientsDiffer(d.Health.Digests, primary.Digests) && !d.Remote { // Only a person promotes a remote instance.
 		add(api.LevelBad, KindClientsDiffer,
 			" and the primary have different client rules in pg_hba.conf, so one of them may refuse clients",
 			`make those rules the same; "haobox postgres hba" changes all instances`)
 	}
-	if names := missingSlots(d.Health, role.Replication.On(role.OwnerName).Health); len(names) > 0 {
+	if names := missingSlots(d.Health, primary); len(names) > 0 {
 		add(api.LevelBusy, resource.ProblemSlot, " has no current copy of these logical slots, so a failover to it "+
 			"may lose them: "+strings.Join(names, ", "),
 			"wait until their subscribers have caught up; if this persists, the server's log has the reason")
 	}
-	if names := drift(d.Health.Digests, primary); names != nil {
+	if names := drift(d.Health.Digests, primary.Digests); names != nil {
 		add(api.LevelBusy, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),
 			`"haobox postgres set" and "haobox postgres hba" change all instances`)
 	}
@@ -136,9 +140,10 @@ func drift(a, b []resource.Digest) (names []string) {
 	return slices.Compact(names)
 }
 
-// decisionRemedy names the commands that lead on when data and record disagree.
-func decisionRemedy(g api.Service) string {
-	data, name := *cmp.Or(g.Replication, &api.Replication{}), shortName(g.Name)
+// decisionRemedy says what to do for a role that waits for a person, because the data of the instances disagree with
+// the cluster's record of the last primary.
+func decisionRemedy(role api.Service) string {
+	data, name := *cmp.Or(role.Replication, &api.Replication{}), shortName(role.Name)
 	repair := "if a node has the wrong data, mount its disk and restart its instance; "
 	if i := slices.IndexFunc(data.Data, func(d api.InstanceData) bool { return d.Complete && !d.Remote }); i >= 0 {
 		node := data.Data[i].Node

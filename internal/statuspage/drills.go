@@ -11,12 +11,14 @@ import (
 // KindDrillFailed is a step of a drill that has failed, and has not passed since.
 const KindDrillFailed api.ProblemKind = "drill-failed"
 
-// judgeDrills shows the results of the sites, and of the services that still exist.
+// judgeDrills copies the results of drills to the page, and adds a problem for each step that has failed. A drill is a
+// failover test of a service or a site. The results of a service that no longer exists are left out, but only if the
+// page is Complete, which means that rgmanager has said which services there are.
 func (p *Page) judgeDrills(f Facts) {
 	for _, r := range f.Drills {
-		again := fmt.Sprintf("--steps %s %s", r.Step, r.Service)
-		if r.Step == api.DrillSite {
-			again = "--site " + strings.TrimPrefix(r.Service, whatif.SitePrefix)
+		retryArgs := fmt.Sprintf("--steps %s %s", r.Step, r.Service)
+		if r.Step == api.DrillSite { // r.Service is then "site=NAME".
+			retryArgs = "--site " + strings.TrimPrefix(r.Service, whatif.SitePrefix)
 		} else if p.Complete && f.Status.Service(f.Status.FullName(r.Service)) == nil {
 			continue
 		}
@@ -25,7 +27,7 @@ func (p *Page) judgeDrills(f Facts) {
 			p.add(api.Problem{
 				Level: api.LevelBad, Kind: KindDrillFailed, Object: r.Service, Since: r.Time,
 				Text:   fmt.Sprintf("%s failed the %s step of a drill: %s", r.Service, r.Step, r.Detail),
-				Remedy: fmt.Sprintf(`fix the cause, then run "haobox drill %s"`, again),
+				Remedy: fmt.Sprintf(`fix the cause, then run "haobox drill %s"`, retryArgs),
 			})
 		}
 	}
@@ -33,7 +35,7 @@ func (p *Page) judgeDrills(f Facts) {
 
 // DrillLines says in a sentence for each drill what it has proven, and how long ago.
 func (p *Page) DrillLines(v View) (lines []string) {
-	at := map[string]int{}
+	lineOf := map[string]int{} // The steps of one drill have the same service and time, and share a line.
 	for _, r := range p.Drills {
 		text := string(r.Step) + " passed"
 		if !r.Passed {
@@ -42,11 +44,11 @@ func (p *Page) DrillLines(v View) (lines []string) {
 			text += " (outage " + r.Client.Outage() + ")"
 		}
 		drill := fmt.Sprint(r.Service, "\n", r.Time.UnixNano())
-		if i, known := at[drill]; known {
+		if i, known := lineOf[drill]; known {
 			lines[i] = strings.TrimSuffix(lines[i], ".") + ", " + text + "."
 			continue
 		}
-		at[drill] = len(lines)
+		lineOf[drill] = len(lines)
 		lines = append(lines, fmt.Sprintf("Drill of %s, %s ago: %s.", r.Service, v.ago(r.Time), text))
 	}
 	return lines

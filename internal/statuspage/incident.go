@@ -5,7 +5,10 @@
 //  2. link makes the first of those its parent, unless that would close a cycle.
 //  3. Each tree of problems becomes an incident, whose root is the cause.
 //
-// Only the kinds and the objects of problems count, never their texts.
+// Only the kinds and the objects of problems count, never their texts. A problem's identity is its kind and its
+// object, which is the name of a node, service or device. A stale problem is an old one that cannot be checked now,
+// because its node is away or its service is not serving. A proof is a test of whether a node could be fenced. A clone
+// is a service with an instance on several nodes, and a role is a service that promotes one of those instances.
 
 package statuspage
 
@@ -54,7 +57,8 @@ func (p *Page) Incidents() []Incident {
 	for i := range p.Problems {
 		g.link(i)
 	}
-	all, place := []Incident{}, map[int]int{}
+	all := []Incident{}
+	place := map[int]int{} // It maps the root of each tree to the index of its incident in all.
 	for i, x := range p.Problems {
 		root := g.root(i)
 		if _, known := place[root]; !known {
@@ -62,13 +66,15 @@ func (p *Page) Incidents() []Incident {
 		}
 		in := &all[place[root]]
 		in.Level, in.Problems = max(in.Level, x.Level), append(in.Problems, x)
+		// The root is the cause, unless a fence device has taken that place. It is then an effect like the others.
 		if i != root || in.Fault != nil {
 			in.Effects = append(in.Effects, g.effect(x))
 		}
 	}
 	for _, row := range p.Services {
 		for _, problem := range g.whyDown(row) {
-			if in := &all[place[g.root(problem)]]; in.Level == api.LevelBad { // Otherwise it is intended.
+			in := &all[place[g.root(problem)]]
+			if in.Level == api.LevelBad { // At a lower level, the service is down on purpose.
 				in.Down = append(in.Down, row.Name)
 				break
 			}
@@ -98,6 +104,7 @@ type grouping struct {
 	ofKind map[api.ProblemKind]int
 	// ofDevice has the first problem that shows the failure of a fence device.
 	ofDevice map[string]int
+	// faults has the failed fence device of each node, or nil.
 	faults   map[string]*FenceFault
 	services map[string]*ServiceRow
 	// instanceNodes has the node of each instance.
@@ -120,13 +127,14 @@ func newGrouping(p *Page) *grouping {
 		}
 	}
 	g.parent = make([]int, len(p.Problems))
+	// The loops run backwards, so that the first problem of each key is the one that stays in the map.
 	for i, x := range slices.Backward(p.Problems) {
 		g.parent[i] = i
-		if !x.Stale { // It is the cause of nothing.
+		if !x.Stale { // A stale problem is never a cause, so find and first must not return it.
 			g.index[identity{x.Kind, x.Object}], g.ofKind[x.Kind] = i, i
 		}
 	}
-	for i, x := range slices.Backward(p.Problems) {
+	for i, x := range slices.Backward(p.Problems) { // faultOf needs the complete ofKind.
 		if fault := g.faultOf(x); fault != nil {
 			g.ofDevice[fault.Device] = i
 		}
@@ -172,7 +180,7 @@ func (g *grouping) link(i int) {
 	x := g.Problems[i]
 	same := g.index[identity{x.Kind, x.Object}]
 	indexed := x.Kind != "" && !x.Stale
-	if indexed && same != i {
+	if indexed && same != i { // A duplicate joins the first problem with its identity.
 		g.parent[i] = same
 		return
 	}
@@ -194,7 +202,7 @@ func (g *grouping) find(object string, kinds ...api.ProblemKind) (found []int) {
 	return found
 }
 
-// first is find for any object.
+// first returns the first problem of each of the kinds, whatever its object.
 func (g *grouping) first(kinds ...api.ProblemKind) (found []int) {
 	for _, kind := range kinds {
 		if i, exists := g.ofKind[kind]; exists {
@@ -204,7 +212,8 @@ func (g *grouping) first(kinds ...api.ProblemKind) (found []int) {
 	return found
 }
 
-// causes returns the problems from which one may follow, the likeliest first.
+// causes returns the problems from which x may follow, the likeliest first. Where the list ends with g.first(x.Kind),
+// all problems of that kind without another cause form one incident. The list may contain x itself, which link skips.
 func (g *grouping) causes(x api.Problem) []int {
 	if x.Stale {
 		return slices.Concat(g.absence(x.Object), g.outage(x.Object), g.find(x.Object, KindServiceFrozen))
@@ -214,7 +223,7 @@ func (g *grouping) causes(x api.Problem) []int {
 	case KindNodeOffline:
 		return slices.Concat(noQuorum, g.stuck(x.Object))
 	case KindNodeUnfenced:
-		if x.Level != api.LevelBad {
+		if x.Level != api.LevelBad { // The fencing is under way, and needs no person yet.
 			return slices.Concat(noQuorum, g.find(x.Object, KindNodeOffline))
 		}
 		return slices.Concat(noQuorum, g.first(KindMaintenance), g.deviceCauses(g.faultOf(x)))
@@ -227,7 +236,8 @@ func (g *grouping) causes(x api.Problem) []int {
 	case KindFencingMissing:
 		return slices.Concat(g.stuck(x.Object), g.first(x.Kind))
 	case KindRGManagerDown:
-		if !g.Complete { // At the start of a cluster, rgmanager waits until the missing nodes are fenced.
+		// A page is incomplete while rgmanager is starting, and that waits until the missing nodes are fenced.
+		if !g.Complete {
 			return slices.Concat(noQuorum, g.find(x.Object, KindFencedDown), g.first(KindNodeUnfenced))
 		}
 		return slices.Concat(noQuorum, g.find(x.Object, KindFencedDown))

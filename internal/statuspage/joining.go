@@ -1,3 +1,6 @@
+// This file has the problems that keep a node from joining the fence domain. Unfencing is the step before the join in
+// which a node regains access to the shared disks.
+
 package statuspage
 
 import (
@@ -13,7 +16,7 @@ const KindUnfencing api.ProblemKind = "node-unfencing"
 // KindIncompatible is a node that cannot join the fence domain, because its release is too far from the others'.
 const KindIncompatible api.ProblemKind = "release-incompatible"
 
-// Incompatible returns that problem for each of the nodes.
+// Incompatible returns a problem of KindIncompatible for each of the nodes.
 func Incompatible(nodes []string) (all []api.Problem) {
 	for _, node := range nodes {
 		all = append(all, api.Problem{Level: api.LevelBad, Kind: KindIncompatible, Object: node,
@@ -37,7 +40,8 @@ func Unfencing(node, fault string) []api.Problem {
 // KindWrongMachine is the problem of a node whose fence devices control another machine.
 const KindWrongMachine api.ProblemKind = "wrong-machine"
 
-// WrongMachine returns the problem of a node whose fenced has found such a fault, or nil if that is "".
+// WrongMachine returns the problem of a node whose fence devices control another machine. It returns none if fault is
+// "".
 func WrongMachine(node, fault, remedy string) []api.Problem {
 	if fault == "" {
 		return nil
@@ -53,15 +57,16 @@ func (p *Page) explainJoining() {
 	keepsOut := func(x api.Problem) bool {
 		return x.Kind == KindUnfencing || x.Kind == KindIncompatible || x.Kind == KindWrongMachine
 	}
-	waits := map[string]bool{}
+	keptOut := map[string]bool{}
 	for _, x := range p.Problems {
-		waits[x.Object] = waits[x.Object] || keepsOut(x)
+		keptOut[x.Object] = keptOut[x.Object] || keepsOut(x)
 	}
 	p.Problems = slices.DeleteFunc(p.Problems, func(x api.Problem) bool {
 		daemonIsDown := x.Kind == KindFencedDown || x.Kind == KindRGManagerDown
-		return daemonIsDown && waits[x.Object]
+		return daemonIsDown && keptOut[x.Object]
 	})
-	// A problem in a node's report is only LevelBusy until it has lasted. These need a person from the start.
+	// A problem that has come in a node's report may have been lowered to LevelBusy, because it is still new. These
+	// problems need a person from the start.
 	for i, x := range p.Problems {
 		if keepsOut(x) {
 			p.Problems[i].Level = api.LevelBad

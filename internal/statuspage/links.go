@@ -13,7 +13,7 @@ import (
 // linkFault is one kind of fault of a link.
 type linkFault struct {
 	kind api.ProblemKind
-	// size returns how large the fault is, or 0 if the link does not have it.
+	// size returns the measure of the fault, such as the loss in percent, or 0 if the link does not have it.
 	size func(api.LinkFault) int
 	// text takes the number of the link, where the fault is, and its largest size.
 	text   func(link int, where string, size int) string
@@ -53,14 +53,17 @@ func linkProblems(all []api.NodeReport) (out []api.Problem) {
 	return out
 }
 
+// problems returns one problem for each link that has this fault, however many nodes report it.
 func (f linkFault) problems(all []api.NodeReport) (out []api.Problem) {
+	// By the number of the link: the pairs of nodes between which it has the fault, the oldest age, the largest size.
 	pairs, ages, sizes := map[int][][2]string{}, map[int]api.Age{}, map[int]int{}
 	for _, r := range all {
 		for _, l := range r.Links {
 			if f.size(l) == 0 {
 				continue
 			}
-			if pair := [2]string{min(r.Node, l.Peer), max(r.Node, l.Peer)}; !slices.Contains(pairs[l.Link], pair) {
+			pair := [2]string{min(r.Node, l.Peer), max(r.Node, l.Peer)} // Both ends may report it, so it is sorted.
+			if !slices.Contains(pairs[l.Link], pair) {
 				pairs[l.Link] = append(pairs[l.Link], pair)
 			}
 			age, has := ages[l.Link]
@@ -80,11 +83,11 @@ func (f linkFault) problems(all []api.NodeReport) (out []api.Problem) {
 	return out
 }
 
-// locate names the node that several pairs have in common, or else the pairs.
+// locate names the node that several pairs have in common, or else the pairs. It needs at least one pair.
 func locate(pairs [][2]string) string {
 	for _, node := range pairs[0] {
-		if len(pairs) > 1 &&
-			!slices.ContainsFunc(pairs, func(pair [2]string) bool { return !slices.Contains(pair[:], node) }) {
+		lacksNode := func(pair [2]string) bool { return !slices.Contains(pair[:], node) }
+		if len(pairs) > 1 && !slices.ContainsFunc(pairs, lacksNode) {
 			return "on " + node
 		}
 	}

@@ -46,14 +46,18 @@ func PromisedEvents(c whatif.Cluster) (all []whatif.Event) {
 func (p *Page) judgeLosses(f Facts) {
 	c := f.Cluster()
 	cannotLose, losses := map[string]string{}, map[string]whatif.Answer{}
-	if caution := c.StandbyCaution(); caution != "" && p.Quorate {
+	caution := c.StandbyCaution()
+	if caution != "" && p.Quorate {
 		p.addProblem(api.LevelBusy, KindStandbyQuorum, "", caution, "")
 	}
 	for _, e := range PromisedEvents(c) {
+		// Each event has at least one node, and all its nodes come from f.Status. A NodeLoss has exactly one.
 		a := whatif.Ask(c, e)
 		if e.Kind == whatif.NodeLoss {
 			losses[e.Nodes[0]] = a
 		}
+		// losses keeps the whole answer. The page gets only the first gaps, and the indirect effects, which are those
+		// on the services of other nodes.
 		a.Gaps = a.Gaps[:min(len(a.Gaps), maxGaps)]
 		a.Effects = slices.DeleteFunc(slices.Clone(a.Effects), func(x whatif.Effect) bool { return !x.Indirect })
 		p.Promises = append(p.Promises, a)
@@ -68,6 +72,7 @@ func (p *Page) judgeLosses(f Facts) {
 	}
 	for i := range p.Nodes {
 		row := &p.Nodes[i]
+		// A sketch is a status from another source than our daemons, and says nothing about fencing.
 		row.Proven = !f.sketch && f.unfenceable(row.Name) == ""
 		row.CannotLose = cannotLose[row.Name]
 	}
@@ -76,7 +81,9 @@ func (p *Page) judgeLosses(f Facts) {
 	p.judgeUnexplained(f, c, losses)
 }
 
-// diskCaution returns Page.DiskCaution. It is "" if qdiskd notices by itself when clients cannot reach a member.
+// diskCaution returns a warning if the quorum disk decides a split, and might favor a member that clients cannot
+// reach. It returns "" if qdiskd notices that by itself. Of the members in d.LinkOnly, qdiskd sees only the state of
+// the link, and of those in d.Unwatched it sees nothing.
 func diskCaution(c whatif.Cluster, d *api.DiskStatus) string {
 	if d == nil || !c.DiskDecides() {
 		return ""
@@ -113,8 +120,8 @@ func (p *Page) addSystem(a whatif.Answer, hypervisor string) {
 	p.Hosts = append(p.Hosts, s)
 }
 
-// SystemLosses says in sentences whether the cluster survives the loss of each site, host and link. While it cannot
-// even lose a node, that is said only if a person has named sites.
+// SystemLosses says in sentences whether the cluster survives the loss of each site, host and link. If the cluster
+// cannot even lose a single node, the list is empty, unless cluster.conf names sites.
 func (p *Page) SystemLosses() (lines []string) {
 	named := slices.ContainsFunc(p.Promises, func(a whatif.Answer) bool { return a.Event.Kind == whatif.SiteLoss })
 	if len(p.CanLose) == 0 && !named {
@@ -122,7 +129,8 @@ func (p *Page) SystemLosses() (lines []string) {
 	}
 	ofNode := func(a whatif.Answer) bool { return a.Event.Kind == whatif.NodeLoss }
 	for _, a := range whatif.Merge(slices.DeleteFunc(slices.Clone(p.Promises), ofNode)) {
-		if name := p.notServing(); name != "" && a.Survives {
+		name := p.notServing()
+		if name != "" && a.Survives {
 			a.Conditions = append([]string{name + " is serving again"}, a.Conditions...)
 		}
 		lines = append(lines, a.Sentence())

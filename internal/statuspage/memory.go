@@ -1,4 +1,5 @@
-// This file remembers problems from one page to the next. That gives each problem the time at which it began, and
+// This file remembers problems from one page to the next. A page is the status of the cluster at one moment, which
+// Judge makes of the Facts that a node has gathered. The memory gives each problem the time at which it began, and
 // decides when an alert says that it has begun or ended.
 //
 // A problem can vanish from a page without having ended. If node A reports a missing secret and then goes offline,
@@ -31,6 +32,7 @@ type Remembered struct {
 	OutdatedSince time.Time `json:"outdated_since,omitzero"`
 }
 
+// identity is what makes a problem the same on two pages.
 type identity struct {
 	kind   api.ProblemKind
 	object string
@@ -72,12 +74,13 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 	for _, r := range m {
 		known[identity{r.Kind, r.Object}] = true
 	}
-	for _, x := range slices.Backward(p.Problems) { // of two with one identity, the worse counts
-		id := identity{x.Kind, x.Object}
-		present[id] = x
+	// The page lists the worst problems first. Going backwards, the worse of two with one identity is kept.
+	for _, problem := range slices.Backward(p.Problems) {
+		id := identity{problem.Kind, problem.Object}
+		present[id] = problem
 		if !known[id] {
 			known[id] = true
-			next = append(next, Remembered{Kind: x.Kind, Object: x.Object})
+			next = append(next, Remembered{Kind: problem.Kind, Object: problem.Object})
 		}
 	}
 	// A node without quorum raises no alerts, because another part of the cluster may be doing so. While fenced does
@@ -86,31 +89,32 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 	hidden := p.outOfSight(f)
 	for i := range next {
 		r := &next[i]
-		x, there := present[identity{r.Kind, r.Object}]
-		if there && r.Since.IsZero() {
+		problem, onPage := present[identity{r.Kind, r.Object}]
+		if onPage && r.Since.IsZero() {
 			r.Since = f.Now
 		}
 		alerted := r.AlertedText != ""
-		onlyOutOfSight := !there && hidden(*r)
-		// The failures in the steps of a recovery get no second alert.
-		partOfRecovery := there && r.Kind == KindServiceFailing && !alerted && known[identity{KindUnhealthy, r.Object}]
+		onlyOutOfSight := !onPage && hidden(*r)
+		// An unhealthy service is a problem of its own, so the failures during its recovery get no second alert.
+		knownUnhealthy := known[identity{KindUnhealthy, r.Object}]
+		partOfRecovery := onPage && r.Kind == KindServiceFailing && !alerted && knownUnhealthy
 		if onlyOutOfSight || partOfRecovery {
 			r.OutdatedSince = time.Time{}
 			continue
 		}
-		if !there && p.Complete {
+		if !onPage && p.Complete { // An incomplete page may lack nodes and services, and so their problems.
 			r.Since = time.Time{}
 		}
-		due := there && r.deservesAlert(x)
-		endIsUncertain := !due && !fencedAnswers
-		// An alert is sent only when due and alerted have differed for AlertDelay without a break.
+		wantsAlert := onPage && r.deservesAlert(problem)
+		endIsUncertain := !wantsAlert && !fencedAnswers
+		// An alert is sent only when wantsAlert and alerted have differed for AlertDelay without a break.
 		switch {
-		case due == alerted, !mayAlert, endIsUncertain: // No alert is owed, or none may be sent.
+		case wantsAlert == alerted, !mayAlert, endIsUncertain: // No alert is owed, or none may be sent.
 			r.OutdatedSince = time.Time{}
 		case r.OutdatedSince.IsZero(): // The delay begins.
 			r.OutdatedSince = f.Now
 		case f.Now.Sub(r.OutdatedSince).Abs() >= AlertDelay: // The delay is over, or the clock was set back.
-			e := r.flip(due, x)
+			e := r.flip(wantsAlert, problem)
 			e.Time = f.Now
 			e.Reporter = f.Status.SendsAlerts || visibleOnlyLocally(r.Kind)
 			events = append(events, e)
@@ -177,7 +181,9 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 		silent[x.Object] = silent[x.Object] || slices.Contains(silencing, x.Kind)
 	}
 	return func(r Remembered) bool {
-		switch i := slices.IndexFunc(p.Nodes, func(n Node) bool { return n.Name == r.Object }); {
+		i := slices.IndexFunc(p.Nodes, func(n Node) bool { return n.Name == r.Object })
+		aboutNode := i >= 0
+		switch {
 		case r.Kind == KindDrillFailed: // Its result is recorded.
 			return false
 		case r.Kind == KindFencingBroken || r.Kind == KindFencingMissing: // Other nodes see these.
@@ -185,12 +191,15 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 		case slices.Contains([]api.ProblemKind{KindLinkDown, KindLinkLossy, KindLinkMTU}, r.Kind):
 			// The link may lead to the node that is offline.
 			return anyOffline
-		case r.Kind == KindNoRedundancy && i >= 0: // judgeUnexplained is silent while there are worse problems.
+		case r.Kind == KindNoRedundancy && aboutNode:
+			// This problem is left out while there is a worse one, or an obstacle to any recovery. It has surely ended
+			// only if the cluster can now lose the node.
 			if slices.Contains(p.CanLose, r.Object) {
 				return false
 			}
 			return anyBad || f.obstacle() != ""
-		case i >= 0 && slices.Contains(silencing, r.Kind): // The daemons of a node are judged only while it is online.
+		case aboutNode && slices.Contains(silencing, r.Kind):
+			// The daemons of a node are judged only while it is online.
 			return p.Nodes[i].State != "online"
 		}
 		// Any other problem is hidden if its node cannot report, or if its service is not known to serve.

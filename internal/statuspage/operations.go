@@ -2,7 +2,8 @@ package statuspage
 
 import "github.com/haobox/haobox/internal/api"
 
-// These are the kinds of problems about long operations. A roll has its own.
+// These are the kinds of problems about long operations. A roll, the rolling update of all nodes, has kinds of its
+// own.
 const (
 	KindOperationRunning     api.ProblemKind = "operation-running"
 	KindOperationInterrupted api.ProblemKind = "operation-interrupted"
@@ -10,7 +11,8 @@ const (
 	KindRollStopped          api.ProblemKind = "roll-stopped"
 )
 
-// KindWorkerHangs differs from KindDaemonHangs, because no failover needs the worker.
+// KindWorkerHangs is about ricci's worker, the process that carries out administrative requests on a node. It differs
+// from KindDaemonHangs, because no failover needs the worker.
 const KindWorkerHangs api.ProblemKind = "worker-hangs"
 
 // WorkerHangs is the problem of a node on which ricci's worker is running and does not answer.
@@ -20,15 +22,16 @@ func WorkerHangs(node string) api.Problem {
 		Remedy: restartRemedy("ricci-worker", node)}
 }
 
-// judgeOperations shows the operations that have not ended. One that is running is only a note, because its own steps
-// wait for a healthy cluster.
+// judgeOperations adds a problem for each long operation that has not ended. A running roll makes the cluster count as
+// busy. Any other running operation is only a note (LevelGood), because its own steps wait for a healthy cluster.
 func (p *Page) judgeOperations(all []api.Operation) {
 	for _, o := range all {
 		x := api.Problem{Level: api.LevelBad, Text: o.Describe(), Remedy: o.Remedy()}
 		switch {
 		case !o.Unfinished():
 			continue
-		case o.Kind == api.RollKind && o.Fault != "": // Stopping may take minutes, and the alert must not wait.
+		case o.Kind == api.RollKind && o.Fault != "":
+			// The roll is stopping or has stopped. Stopping may take minutes, and the alert must not wait for that.
 			x.Kind = KindRollStopped
 		case o.Kind == api.RollKind:
 			x.Level, x.Kind, x.Since = api.LevelBusy, KindRolling, o.Began

@@ -1,4 +1,5 @@
-// This file says which services the clients lack because of an incident.
+// This file says which services the clients lack because of an incident. An incident is one cause with all the
+// problems that follow from it. Its Down lists those services, and its outage says so in words, or is "" without any.
 
 package statuspage
 
@@ -12,8 +13,8 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// whyDown returns the problems for which the clients of a service get no answer, the likeliest first. A service that
-// is started and merely not monitored has none, because unknown is not down.
+// whyDown returns the problems for which the clients of a service get no answer, as indexes into the problems of the
+// page, the likeliest first. A service that is started and merely not monitored has none, because unknown is not down.
 func (g *grouping) whyDown(row ServiceRow) (found []int) {
 	serves := func(c Instance) bool { return c.Started() && c.Health.State != api.HealthFailing }
 	if slices.ContainsFunc(row.Instances, serves) || row.State == api.ServiceMigrating.String() {
@@ -63,11 +64,11 @@ func (g *grouping) headline(x Incident) string {
 	if unfenced != nil {
 		cause = phrase.Names(unfenced) + " cannot be fenced (" + cause + ")"
 	}
-	subject, _, _ := strings.Cut(x.Cause.Object, "@")
+	subject, _, _ := strings.Cut(x.Cause.Object, "@") // An instance of a service is named SERVICE@NODE.
 	switch {
 	case len(x.Down) > 1:
 		return g.downText(x.Down) + " (" + phrase.Names(x.Down) + "): " + cause
-	case len(x.Down) == 1 && x.Down[0] != subject: // Otherwise the cause begins with it.
+	case len(x.Down) == 1 && x.Down[0] != subject: // Otherwise the text of the cause names that service.
 		return g.downText(x.Down) + ": " + cause
 	}
 	return cause
@@ -117,6 +118,8 @@ func (x Incident) Title() string {
 	case strings.HasPrefix(x.Headline, x.outage):
 		return x.Headline
 	}
+	// x.Down is not empty here: without it, outage is "", and the switch has returned. The headline begins with the
+	// name of the service, which the title should not repeat.
 	if rest, is := strings.CutPrefix(x.Headline, x.Down[0]+" "); is {
 		return x.outage + ": it " + rest
 	}

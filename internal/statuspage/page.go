@@ -5,7 +5,10 @@
 // Each Problem has a level. LevelBusy passes by itself or is intended, and LevelBad needs a person. The "engine"
 // provides membership and quorum, and is normally corosync. A "victim" is a node that has to be fenced. A "proof" is
 // the result of a test of a node's fence devices. A "rival" would start a resource outside the cluster's control, as
-// an enabled systemd unit does.
+// an enabled systemd unit does. A "drill" tests a failover on purpose. A "promise" says whether the cluster would
+// survive the loss of a node, host, site or link, and its "gaps" are the reasons why it would not.
+//
+// The daemons are rgmanager, which runs the services, fenced, which fences nodes, and qdiskd, for the quorum disk.
 package statuspage
 
 import (
@@ -31,7 +34,7 @@ type Facts struct {
 	Memory Memory
 	// Disk is qdiskd's answer, nil without one.
 	Disk *api.DiskStatus
-	// sketch says that there is nothing but Status: see Sketch.
+	// sketch says that only Status is set, because the facts do not come from our daemons.
 	sketch bool
 	// NoCluster says that this machine has neither a cluster.conf nor daemons.
 	NoCluster bool
@@ -44,7 +47,7 @@ type Facts struct {
 	Status *api.Status
 	// RGManager says why rgmanager did not answer, and is nil if it did.
 	RGManager error
-	// Engine says why the engine did not answer in its place.
+	// Engine says why the engine did not answer. The engine is asked only if rgmanager does not answer.
 	Engine error
 	// Domain is the fence domain. It is valid if Fenced is nil, as are Nodes and History.
 	Domain api.FenceDomain
@@ -62,12 +65,12 @@ type Facts struct {
 	Operations []api.Operation
 	// Rivals is what the nodes found that starts resources outside the cluster.
 	Rivals []api.Finding
-	// RivalsFresh is true if they were asked for that just now, so that their older reports on it do not count.
+	// RivalsFresh says that the nodes were asked for Rivals just now. The rivals in Reports are then outdated.
 	RivalsFresh bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
 	Reports []api.NodeReport
-	// Signs are the signs of life of the nodes that Awaited returns. The page advises going on without those nodes
-	// only if a search has found none.
+	// Signs are the signs of life of the absent nodes that the cluster is waiting for. The page advises going on
+	// without those nodes only if a search has found none.
 	Signs Signs
 	// Schedule has rgmanager's forecasts for PromisedEvents. If it is nil, the promises leave the services out.
 	Schedule func(whatif.Departure) whatif.Forecast
@@ -106,7 +109,7 @@ type ServiceRow struct {
 	Since time.Time `json:"since"`
 	// Health says whether it serves.
 	Health Serving `json:"health,omitzero"`
-	// NeverRanOn is that of api.Service while the service is started.
+	// NeverRanOn is copied from api.Service, but only while the service is started.
 	NeverRanOn []string `json:"never_ran_on,omitempty"`
 	// Reason is why it failed last.
 	Reason string `json:"reason,omitempty"`
@@ -139,8 +142,8 @@ type Page struct {
 	DiskCaution string       `json:"disk_caution,omitempty"`
 	Nodes       []Node       `json:"nodes"`
 	Services    []ServiceRow `json:"services"`
-	// Promises say what would follow from the loss of each member, site, host and link. They have only the first gaps,
-	// and only the effects on the services of other nodes.
+	// Promises say what would follow from the loss of each member, site, host and link. To keep the page short, each
+	// has only its first few gaps, and only its effects on the services of other nodes.
 	Promises []whatif.Answer `json:"promises,omitempty"`
 	// Systems says for each z/VM system with a member whether the cluster survives its loss.
 	Systems []System `json:"zvm_systems,omitempty"`
@@ -257,10 +260,11 @@ func (p *Page) addProblem(level api.Level, kind api.ProblemKind, object, text, r
 	p.add(api.Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
 }
 
-// Remedies that several problems have.
+// startCluster returns the remedy for a node that is not a member.
 func startCluster(node string) string { return `run "haobox node start ` + node + `"` }
 
-// startDaemons is for a member, which may not take orders from other nodes.
+// startDaemons returns the remedy for a member that lacks a daemon. The command has to be run there, because such a
+// node might not accept orders from other nodes.
 func startDaemons(node string) string { return `run "haobox node start" on ` + node }
 
 func joinHint(node string) string { return "rgmanager.log on " + node + " shows what it is doing" }
@@ -306,6 +310,8 @@ func (p *Page) judgeFencing(f Facts) {
 		if n.State != api.NodeVictim || f.Fenced != nil {
 			continue
 		}
+		// The first case that applies wins: what holds fencing back, then why it has failed, and last the ordinary
+		// waits. f.starting is true until rgmanager answers and has a configuration.
 		switch last, tried := f.lastAttempt(n); {
 		case !p.Quorate:
 			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
@@ -334,6 +340,8 @@ func (p *Page) judgeFencing(f Facts) {
 	}
 }
 
+// addMaintenance adds the problem of maintenance mode. An adoption, which takes running services over from another
+// cluster manager, is maintenance mode with the special end time api.AdoptionEnd.
 func (p *Page) addMaintenance(until time.Time, effect, by string) {
 	if until.Unix() == api.AdoptionEnd {
 		p.addProblem(api.LevelBad, KindMaintenance, "", "an adoption is in progress: "+effect,
@@ -356,11 +364,12 @@ func (f Facts) lastAttempt(n api.FenceNode) (last api.FenceOp, tried bool) {
 	return last, tried
 }
 
+// judgeRivals adds a problem for each finding, unless the problem of a node that is not ready has the same text.
 func (p *Page) judgeRivals(all []api.Finding) {
 	for _, x := range all {
 		level := api.LevelBad
 		if x.Verdict == severity.Unknown {
-			level = api.LevelBusy // a node that really hangs is soon reported as offline
+			level = api.LevelBusy // The node gave no result. If it really hangs, it is soon reported as offline.
 		}
 		if !p.namesAlready(x.Text) {
 			p.addProblem(level, KindRival, x.Node, x.Text, x.Fix)
@@ -371,6 +380,8 @@ func (p *Page) judgeRivals(all []api.Finding) {
 // formatTime is a time as people read it.
 func formatTime(t time.Time) string { return t.Format("15:04:05 MST on 2 January") }
 
+// judgeNodes adds a row for each node, and the problems of the nodes. Status.Nodes also lists the quorum disk or the
+// quorum device, which get no row.
 func (p *Page) judgeNodes(f Facts) {
 	st, running := f.Status, map[cluster.NodeID]int{}
 	for _, g := range st.Services {
@@ -381,7 +392,7 @@ func (p *Page) judgeNodes(f Facts) {
 	p.Problems = append(p.Problems, Qdevice(st)...)
 	for _, n := range st.Nodes {
 		if n.Qnetd != "" {
-			continue
+			continue // This is the quorum device on the network, which Qdevice has judged.
 		}
 		if n.QDisk {
 			p.judgeQuorumDisk(f, n)

@@ -46,27 +46,32 @@ func (f Facts) proven(node string) bool {
 // the node that made the proof now reports that it cannot connect to one of its devices. The report comes sooner than
 // a new proof, which has to wait until the device times out.
 func (f Facts) outOfReach(node string) string {
-	if left, why := f.reachableProof(node); !left.Works() {
-		return why
+	reachable, why := f.reachableProof(node)
+	if reachable.Works() {
+		return ""
 	}
-	return ""
+	return why
 }
 
 // reachableProof returns the answers in the valid proof of a node. A device counts as failed in them if the node that
 // made the proof can no longer connect to it. why names one such device.
-func (f Facts) reachableProof(node string) (left api.Proof, why string) {
+func (f Facts) reachableProof(node string) (reachable api.Proof, why string) {
 	s := f.proofOf(node)
 	if !s.Proven() {
-		return left, ""
+		return reachable, ""
 	}
-	i := slices.IndexFunc(f.Reports, func(r api.NodeReport) bool { return r.Node == s.By })
-	left.Answers = slices.Clone(s.Proof.Answers)
-	for k, a := range left.Answers {
-		if i >= 0 && slices.Contains(f.Reports[i].Unreachable, a.Device) {
-			left.Answers[k].Outcome, why = api.OutcomeFailed, s.By+" cannot connect to fence device "+a.Device
+	reachable.Answers = slices.Clone(s.Proof.Answers)
+	prover := slices.IndexFunc(f.Reports, func(r api.NodeReport) bool { return r.Node == s.By })
+	if prover < 0 { // The node that made the proof has sent no report, so its answers stand.
+		return reachable, ""
+	}
+	for i, a := range reachable.Answers {
+		if slices.Contains(f.Reports[prover].Unreachable, a.Device) {
+			reachable.Answers[i].Outcome = api.OutcomeFailed
+			why = s.By + " cannot connect to fence device " + a.Device
 		}
 	}
-	return left, why
+	return reachable, why
 }
 
 // proofOf returns what fenced knows about the fencing of a node, or the zero value.
@@ -83,11 +88,13 @@ func (f Facts) lacksFenceMethod(node string) bool {
 	return s.Name == node && !s.HasMethods
 }
 
-// judgeProofs adds at most one problem for each node. Only a missing method and a failure concern a node that is away.
+// judgeProofs adds at most one problem for each node. For a node that is not a member, it reports only a missing
+// method or a failed device.
 func (p *Page) judgeProofs(f Facts) {
 	for _, s := range f.Proofs {
 		x := api.Problem{Level: api.LevelBad, Object: s.Name}
-		needsFencing := len(f.Proofs) > 1 || s.Postponed // Nobody would fence the only node.
+		// A cluster of one node needs no fencing, unless its setup has only put that off ("haobox init --no-fencing").
+		needsFencing := len(f.Proofs) > 1 || s.Postponed
 		proofApplies := s.Proof != nil && !s.ConfigChanged
 		switch {
 		case !s.HasMethods && needsFencing:
@@ -98,7 +105,7 @@ func (p *Page) judgeProofs(f Facts) {
 			continue
 		case proofApplies && s.Proof.Failure() != nil:
 			if slices.Contains(f.Domain.Victims, s.Proof.Node) {
-				continue // that it cannot be fenced is a problem already
+				continue // The node is waiting to be fenced, which is reported as a problem of its own.
 			}
 			x = broken(s)
 		case s.Member && !s.Proven():
@@ -110,6 +117,7 @@ func (p *Page) judgeProofs(f Facts) {
 	}
 }
 
+// broken returns the problem for a proof in which a device has failed. Another method of the node may still work.
 func broken(s api.ProofStatus) api.Problem {
 	a, what := s.Proof.Failure(), s.Name+" cannot be fenced"
 	if s.Proof.Works() {
@@ -132,7 +140,9 @@ func broken(s api.ProofStatus) api.Problem {
 		Text:   fmt.Sprintf("%s: device %s, checked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
 }
 
-// unproven is Busy while a proof is under way, or if somebody chose an agent or a setting that gives none.
+// unproven returns the problem of a member that has no valid proof, and is not reported as broken. Its level is only
+// LevelBusy, because a proof is either under way, or ruled out by an agent or a setting that somebody has chosen.
+// s.WaitReason says why no automatic check is coming, and is empty if one is.
 func unproven(s api.ProofStatus) api.Problem {
 	x := api.Problem{Level: api.LevelBusy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
 	why, byHand := cmp.Or(s.WaitReason, "a check is in progress"), s.WaitReason != ""
@@ -154,7 +164,7 @@ func unproven(s api.ProofStatus) api.Problem {
 			`use an agent that has a status action, or try "haobox node fence %s", which switches the node off`,
 			s.Name)
 		return x
-	default:
+	default: // The proof has expired.
 		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(s.Proof.MaxAge())
 		x.Text += " was last proven at " + formatTime(s.Proof.Time.Local())
 		why, byHand = cmp.Or(s.WaitReason, "no automatic check has succeeded since"), true

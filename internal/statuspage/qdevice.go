@@ -13,6 +13,7 @@ const KindQdeviceNotVoting api.ProblemKind = "qdevice-not-voting"
 func Qdevice(st *api.Status) []api.Problem {
 	var host string
 	var without []string
+	// The device has a row of its own among the nodes. QDisk marks that row, and Qnetd has the device's host.
 	for _, n := range st.Nodes {
 		isMember := n.Online && !n.QDisk
 		if n.Qnetd != "" {
@@ -25,7 +26,7 @@ func Qdevice(st *api.Status) []api.Problem {
 		return nil
 	}
 	x := QdeviceNotVoting(host, strings.Join(without, ", "))
-	x.Object = "" // Mostly all nodes share it.
+	x.Object = "" // The problem is about no single node, because usually all of them lack the votes.
 	return []api.Problem{x}
 }
 

@@ -2,6 +2,9 @@
 // service may have failed before on the nodes that would take it over, which are its "suspects". Or fencing or votes
 // may not work as cluster.conf provides. A weakness that cluster.conf itself has is the administrator's choice, and is
 // not reported here.
+//
+// A "gap" is one reason why the cluster would not survive a loss. LevelBad asks for a person, while LevelBusy is
+// expected to pass by itself.
 
 package statuspage
 
@@ -22,7 +25,7 @@ const KindNoRedundancy api.ProblemKind = "no-redundancy"
 const provingTime = time.Minute
 
 // judgeSuspects adds a problem for each serving service that has failed on another node. It is only a note if a
-// further node would take the service. losses has the complete answer about the loss of each member.
+// further node would take the service. losses says for the name of each member what would follow from its loss.
 func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 	for _, g := range f.Status.Services {
 		if len(g.Suspects) == 0 {
@@ -35,7 +38,7 @@ func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 		x.Text, x.Remedy = api.DescribeSuspects(x.Object, g.Suspects...)
 		for _, gap := range losses[f.Status.NodeName(g.Owner)].Gaps {
 			switch {
-			case gap.Service == g.Name && gap.Suspect != "":
+			case gap.Service == g.Name && gap.Suspect != "": // It would go to a node where it has failed before.
 				x.Level = api.LevelBad
 			case gap.Service == g.Name || gap.Service == "": // It is not known whether a further node would take it.
 				x.Level = max(x.Level, api.LevelBusy)
@@ -48,14 +51,17 @@ func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 	}
 }
 
-// judgeUnexplained adds a problem for each member that cannot be lost for its fencing or its votes, although
-// cluster.conf provides for that, and although no problem asks for a person yet.
+// judgeUnexplained adds a problem for each member whose loss the cluster would not survive, because of fencing or
+// votes, although cluster.conf provides for that loss. It is a last resort, and adds nothing if the cluster has a
+// known obstacle to any recovery, or if another problem already asks for a person.
 func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]whatif.Answer) {
 	isBad := func(x api.Problem) bool { return x.Level == api.LevelBad }
 	if c.Obstacle != "" || slices.ContainsFunc(p.Problems, isBad) {
 		return
 	}
-	c.States, c.Schedule = nil, nil // All is as cluster.conf describes it.
+	// Without the states of the nodes and the services, this is the cluster as cluster.conf describes it.
+	configured := c
+	configured.States, configured.Schedule = nil, nil
 	for _, n := range p.Nodes {
 		gap := losses[n.Name].Gap(whatif.OfFencing, whatif.OfQuorum)
 		switch {
@@ -63,7 +69,7 @@ func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]wha
 			continue
 		case gap.Topic == whatif.OfFencing && f.excusesProof(n.Name):
 			continue
-		case whatif.Ask(c, losses[n.Name].Event).Gap(gap.Topic) != nil:
+		case whatif.Ask(configured, losses[n.Name].Event).Gap(gap.Topic) != nil:
 			continue // cluster.conf does not provide for that loss.
 		}
 		x := api.Problem{
@@ -73,7 +79,9 @@ func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]wha
 		if x.Remedy == "" {
 			x.Remedy = `if this persists, "haobox fence check" and "haobox doctor" show the cause`
 		}
-		if since := f.Memory.since(x); !since.IsZero() && f.Now.Sub(since).Abs() >= provingTime {
+		// Memory knows when a problem was first seen. Abs keeps a clock that was set back from extending the wait.
+		since := f.Memory.since(x)
+		if !since.IsZero() && f.Now.Sub(since).Abs() >= provingTime {
 			x.Level = api.LevelBad
 		}
 		p.add(x)

@@ -35,7 +35,8 @@ const (
 	KindNoReport         api.ProblemKind = "no-report"
 )
 
-// judgeReports adds what the nodes say about themselves, and names those that say nothing.
+// judgeReports adds what the nodes say about themselves, and names those that say nothing. Each node's fenced sends a
+// report with the version of its configuration, and the problems that it has found.
 func (p *Page) judgeReports(f Facts) {
 	if f.Reports == nil || f.Status == nil {
 		return
@@ -50,7 +51,7 @@ func (p *Page) judgeReports(f Facts) {
 		explained := slices.ContainsFunc(p.Problems, func(x api.Problem) bool {
 			return x.Kind == KindFencedDown && x.Object == n.Name
 		})
-		owesReport := n.Online && !n.QDisk && !reported
+		owesReport := n.Online && !n.QDisk && !reported // The status lists the quorum disk as a node too.
 		if owesReport && !explained {
 			p.add(api.Problem{Level: api.LevelBusy, Kind: KindNoReport, Object: n.Name,
 				Text: n.Name + " has not reported its state: its fenced is starting, is not running, " +
@@ -65,8 +66,11 @@ func (p *Page) judgeReports(f Facts) {
 func (p *Page) knowsAlready(f Facts, x api.Problem) bool {
 	switch x.Kind {
 	case KindRival:
+		// A rival would start a resource outside the cluster. The nodes have just been asked for those, or a readiness
+		// problem has the same text.
 		return f.RivalsFresh || p.namesAlready(x.Text)
 	case KindDaemonHangs:
+		// f.RGManager is the error of the page's own question to the local rgmanager.
 		return x.Object == f.localName() && f.RGManager != nil
 	}
 	return false
@@ -102,13 +106,16 @@ func isWorseOrOlder(a, b api.Problem) bool {
 	return a.Since.Before(b.Since)
 }
 
-// CompareConfigs returns a problem if some nodes have another configuration than the first one.
+// CompareConfigs returns a problem if some nodes have another configuration than the first one. The difference is
+// as old as the latest change on any node. It counts as lasting, and so as a fault, only when every node has had its
+// configuration for longer than an orderly change takes.
 func CompareConfigs(all []api.NodeReport) []api.Problem {
 	if len(all) == 0 {
 		return nil
 	}
 	first, newest, age := all[0], 0, api.Age{Lasting: true}
-	var versions, contents []string
+	var versions []string
+	var differing []string // These nodes have another checksum than the first one.
 	for _, r := range all {
 		newest = max(newest, r.Version)
 		age.Lasting = age.Lasting && r.Config.Lasting
@@ -118,7 +125,7 @@ func CompareConfigs(all []api.NodeReport) []api.Problem {
 		versions = append(versions, fmt.Sprintf("%s has version %d", r.Node, r.Version))
 		bothKnown := r.Sum != "" && first.Sum != ""
 		if bothKnown && r.Sum != first.Sum {
-			contents = append(contents, r.Node)
+			differing = append(differing, r.Node)
 		}
 	}
 	x := api.Problem{Level: age.Level(), Kind: KindConfigsDiffer, Since: age.Since,
@@ -127,9 +134,9 @@ func CompareConfigs(all []api.NodeReport) []api.Problem {
 	switch {
 	case slices.ContainsFunc(all, func(r api.NodeReport) bool { return r.Version != newest }):
 		x.Text = "not all nodes have the same cluster.conf: " + strings.Join(versions, ", ")
-	case len(contents) > 0:
+	case len(differing) > 0:
 		x.Text = fmt.Sprintf("cluster.conf on %s differs from that on %s, although all have version %d",
-			strings.Join(contents, ", "), first.Node, newest)
+			strings.Join(differing, ", "), first.Node, newest)
 	default:
 		return nil
 	}

@@ -1,6 +1,10 @@
 // This file makes a row of the page for each service, and adds the problems of the services. Most of them come from
 // api.Wait, in which rgmanager says what a service is waiting for. The functions named of... turn that into a problem
 // with a level and a remedy.
+//
+// LevelBusy passes by itself or is intended, and LevelBad needs a person. The owner of a service is the node that runs
+// it. A clone is a service with an instance on each of several nodes, and all its instances share one row. Throughout,
+// g is a service (a resource group), and Wait.On names the node or service that it waits for.
 
 package statuspage
 
@@ -133,15 +137,17 @@ func (j *serviceJudge) judgeState(g api.Service, row *ServiceRow) {
 	st, name, report := j.f.Status, row.Name, j.reporter(row)
 	switch {
 	case g.Wait.For == api.WaitForHealth:
-		row.Waits = "" // judgeServing says it
+		row.Waits = "" // judgeServing reports the health check.
 	case g.Wait.For != "":
 		j.judgeWait(g, row)
 	case g.StopFailed():
 		row.Reason = g.Reason
+		// NodeName returns "none" if neither node is known. That part of the text is cut off then.
 		text := "failed, and may still be running on " + st.NodeName(cmp.Or(g.StopFailedOn, g.LastOwner))
 		report(api.LevelBad, KindServiceFailed, g.Transition, strings.TrimSuffix(text, " on none"),
 			`once all of it has stopped: "haobox service start `+name+`"`)
 	case g.State == api.ServiceStopped && j.f.sketch:
+		// The status comes from other software, such as the ricci of RHEL 6, and does not say why.
 		report(api.LevelBusy, KindServiceDown, g.Transition, "is stopped", "")
 	case g.State == api.ServiceStopped:
 		report(api.LevelBad, KindServiceDown, g.Transition, "is stopped",
@@ -195,15 +201,16 @@ func lackOf(g api.Service) (text, remedy string) {
 func (j *serviceJudge) judgeWait(g api.Service, row *ServiceRow) {
 	x := j.ofWait(g)
 	row.Level, row.Remedy = x.Level, x.Remedy
-	if g.Wait.For != api.WaitForCondition { // Its On is a condition.
+	if g.Wait.For != api.WaitForCondition { // For that, On is a condition, and not the name of a node or service.
 		row.WaitsOn = shortName(g.Wait.On)
 	}
 	x.Text = row.Name + ": " + g.Wait.Text
 	if x.Kind == KindNoQuorum {
-		return // the page has it already
+		return // The page already reports that for the whole cluster.
 	}
 	switch x.Kind {
 	case KindWaitFencing, KindWaitNode, KindWaitSuccessor, KindWaitPerson, KindChanging:
+		// These have a cause outside of the service, so all services with the same cause share one problem.
 		i := slices.IndexFunc(j.shared, func(w sharedWait) bool { return w.Kind == x.Kind && w.Object == x.Object })
 		if i < 0 {
 			i, j.shared = len(j.shared), append(j.shared, sharedWait{Problem: x})
@@ -215,7 +222,8 @@ func (j *serviceJudge) judgeWait(g api.Service, row *ServiceRow) {
 	}
 }
 
-// ofWait returns the problem without its text.
+// ofWait returns the problem of a waiting service, without its text. rgmanager supplies a remedy only if the placement
+// rules leave the service without a node.
 func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	if g.Wait.Remedy != "" {
 		return ofPlacement(g.Wait)
@@ -242,7 +250,7 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForThaw:
 		return bad(KindServiceDown, `run "haobox service thaw `+name+`"`)
 	case api.WaitForDependency:
-		if !j.disabled[g.Wait.On] { // that one has a problem of its own, or is on its way
+		if !j.disabled[g.Wait.On] { // The dependency is starting, or is reported as a problem of its own.
 			return api.Problem{
 				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `see "haobox why ` + on + `"`,
 			}
@@ -297,7 +305,7 @@ func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
 		x.Kind, x.Remedy = KindWaitFencing, j.f.confirmOff(w.On)
 	case n == nil || !n.Online:
 		x.Remedy = startCluster(w.On) + `; if it cannot return, fence it with "haobox node fence ` + w.On + `"`
-	case n.RGManager: // it was proven off a moment ago
+	case n.RGManager: // It was proven off a moment ago, and still counts as a member.
 		x.Kind = KindWaitFencing
 	case n.Joining:
 		x.Remedy = joinHint(w.On)
@@ -327,9 +335,10 @@ func (j *serviceJudge) ofWork(g api.Service) api.Problem {
 			x.Level = api.LevelBad
 		}
 	}
-	if giver := shortName(g.Wait.On); g.Wait.For == api.WaitForResource {
+	if g.Wait.For == api.WaitForResource {
+		holder := shortName(g.Wait.On) // This service must first stop a resource that g needs.
 		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "haobox service thaw %[1]s" or "haobox service stop %[1]s"`,
-			giver)
+			holder)
 	}
 	return x
 }

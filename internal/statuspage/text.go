@@ -1,3 +1,6 @@
+// This file prints the page as text, for "haobox status". An incident is one cause with all the problems that follow
+// from it. To "lose" a node means that it fails, and the cluster "can lose" it if it would survive that.
+
 package statuspage
 
 import (
@@ -24,11 +27,12 @@ func (v View) paint(l api.Level, text string) string {
 	if !v.Colour || l == api.LevelGood {
 		return text
 	}
-	return [...]string{"", "\x1b[33m", "\x1b[1;31m"}[l] + text + "\x1b[0m"
+	const yellow, boldRed, reset = "\x1b[33m", "\x1b[1;31m", "\x1b[0m"
+	colours := [...]string{api.LevelBusy: yellow, api.LevelBad: boldRed}
+	return colours[l] + text + reset
 }
 
-// table writes rows below a heading, columns as wide as they need. The last one
-// is not filled up.
+// table writes rows below a heading. Each column is as wide as its longest cell, and no line has trailing blanks.
 func (v View) table(b *strings.Builder, heading []string, rows [][]string, level func(row int) api.Level) {
 	width := make([]int, len(heading))
 	for _, row := range append([][]string{heading}, rows...) {
@@ -68,17 +72,18 @@ func (v View) ago(t time.Time) string {
 // ProblemsText prints the problems, grouped into incidents. It leaves out the applications' own errors.
 func (p *Page) ProblemsText(v View) string {
 	public := *p
-	public.Withhold(api.Stranger)
+	public.Withhold(api.Stranger) // A stranger may see no output of any application.
 	return v.incidents(public.Incidents())
 }
 
 // incidents prints a marked line for each incident, and its other problems indented. Each remedy appears once in it.
 func (v View) incidents(all []Incident) string {
 	var b strings.Builder
+	marks := [...]string{api.LevelGood: "  ", api.LevelBusy: "- ", api.LevelBad: "! "}
 	for _, x := range all {
 		head := x.Cause
 		head.Text = x.Headline
-		b.WriteString(v.paint(x.Level, [...]string{"  ", "- ", "! "}[x.Level]+v.problem(head)) + "\n")
+		b.WriteString(v.paint(x.Level, marks[x.Level]+v.problem(head)) + "\n")
 		if x.LastError.Text != "" {
 			b.WriteString("    " + x.LastError.String() + "\n")
 		}
@@ -106,7 +111,8 @@ func (v View) problem(x api.Problem) string {
 
 // Losses says in sentences which members the cluster can lose, and why not the others.
 func (p *Page) Losses() (lines []string) {
-	if name := p.notServing(); name != "" && len(p.CanLose) > 0 {
+	name := p.notServing()
+	if name != "" && len(p.CanLose) > 0 {
 		lines = append(lines,
 			"Quorum and fencing allow the loss of "+p.anyOf(p.CanLose)+", but "+name+" is not serving.")
 	} else if len(p.CanLose) > 0 {
@@ -115,6 +121,7 @@ func (p *Page) Losses() (lines []string) {
 			lines = append(lines, p.DiskCaution)
 		}
 	}
+	// Group the nodes by the reason why they cannot be lost, and keep the reasons in the order of the nodes.
 	var reasons []string
 	nodes := map[string][]string{}
 	for _, n := range p.Nodes {
@@ -153,8 +160,8 @@ func (p *Page) anyOf(names []string) string {
 	return "any one node but " + strings.Join(others, " or ")
 }
 
-// heading is the first line of the page. It begins with the services that are down, and with the error of the
-// incident explained, unless that is nil.
+// heading is the first line of the page. It begins with the services that are down. explained is the first incident
+// for which an application has logged an error, or nil. The heading then shows that error too.
 func (p *Page) heading(incidents []Incident, explained *Incident) string {
 	switch {
 	case p.NoCluster:
@@ -177,7 +184,7 @@ func (p *Page) heading(incidents []Incident, explained *Incident) string {
 	}
 	text := fmt.Sprintf("%d of %d nodes online, %s", online, len(p.Nodes), quorum)
 	switch {
-	case explained != nil && len(explained.Down) == len(down):
+	case explained != nil && len(explained.Down) == len(down): // That incident accounts for all that is down.
 		text = explained.Title() + "; " + text
 	case explained != nil:
 		text = p.downText(down) + "; " + explained.LastError.String() + "; " + text
@@ -194,7 +201,7 @@ func (p *Page) Text(v View) string {
 	var explained *Incident
 	if i := slices.IndexFunc(incidents, func(x Incident) bool { return x.LastError.Text != "" }); i >= 0 {
 		explained = new(incidents[i])
-		incidents[i].LastError = api.LastError{} // Once is enough.
+		incidents[i].LastError = api.LastError{} // The heading shows it, so the list does not repeat it.
 	}
 	b.WriteString(p.heading(incidents, explained) + "\n" + v.incidents(incidents))
 	if len(p.Nodes) > 0 {
@@ -250,7 +257,8 @@ func (p *Page) Reached(want string) (reached, known bool) {
 		}
 	}
 	for _, g := range p.Services {
-		if i := slices.IndexFunc(g.Instances, func(c Instance) bool { return c.Name == shortName(name) }); i >= 0 {
+		i := slices.IndexFunc(g.Instances, func(c Instance) bool { return c.Name == shortName(name) })
+		if i >= 0 { // The name is that of one instance of a clone, which is then judged like a service.
 			c := g.Instances[i]
 			g = ServiceRow{Name: c.Name, State: c.State, Waits: c.Why}
 		}
