@@ -15,11 +15,12 @@ type Permission string
 const (
 	// Root is for what only root on a node of the cluster may do. No grant includes it.
 	Root Permission = "root"
-	// Public is for pages that need no login.
+	// Public is for pages that need no login. luci serves them without asking Allow.
 	Public Permission = "public"
 	// LoggedIn is what every user has.
 	LoggedIn Permission = "user"
-	// RunSomeService follows from RunServices, and from any RunService. The action then checks each name.
+	// RunSomeService is what a user has who may run at least one service. It follows from RunServices, and from any
+	// RunService. An action that needs it must then check the permission for each service that it touches.
 	RunSomeService Permission = "some_service_cmd"
 )
 
@@ -31,7 +32,8 @@ const (
 	ImportCluster Permission = "import_cluster"
 )
 
-// These are given for a cluster. Each of them includes View.
+// These are given for a cluster. Each of them includes View. To run services or nodes is to give them commands, such
+// as start and stop. ChangeNodes is for adding, removing and changing nodes, and for changing the cluster's key.
 const (
 	View          Permission = "view"
 	Configure     Permission = "config"
@@ -42,7 +44,7 @@ const (
 )
 
 // RunService is RunServices for one service, such as "web" or "vm:guest". It is given for a cluster, so it
-// includes View and ends with the cluster.
+// includes View, and is dropped together with the cluster.
 func RunService(name string) Permission { return RunServices + Permission(":"+name) }
 
 // Service returns the service of a permission that RunService has made. ok is false for all others.
@@ -88,7 +90,7 @@ func (g Grants) Allow(p Permission, cluster string) bool {
 	case slices.Contains(has, p):
 		return true
 	case p == View:
-		return len(has) > 0
+		return len(has) > 0 // Every permission for a cluster includes View.
 	case p == RunSomeService:
 		return slices.ContainsFunc(has, Permission.runsServices)
 	}

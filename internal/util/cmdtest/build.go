@@ -32,7 +32,7 @@ var builds sync.Map
 func BuildFor(t testing.TB, arch string) string {
 	t.Helper()
 	testskip.IfForeign(t, "needs the go command")
-	platformtest.Contain()
+	platformtest.Contain() // The binary may make control groups. This has them removed when the tests end.
 	once, _ := builds.LoadOrStore(arch, sync.OnceValues(func() (string, error) { return build(arch) }))
 	built, err := once.(func() (string, error))()
 	if err != nil {
@@ -61,8 +61,9 @@ func linkOrCopy(from, to string) error {
 	return err
 }
 
-// build links the binary once for all packages. It is in the folder of this run of "go test", and so on the file
-// system of the tests' temporary folders. Without such a run, it is in bin/built.
+// build builds the binary once for all packages, and returns its path. That is in the folder of this run of "go test",
+// and so on the same file system as the temporary folders of the tests. Without such a run, it is in bin/built. "go
+// test" runs packages as parallel processes, so a file lock lets only one of them build.
 func build(arch string) (string, error) {
 	top, err := output(".", "go", "list", "-m", "-f", "{{.Dir}}", "github.com/haobox/haobox")
 	if err != nil {
@@ -93,8 +94,9 @@ func build(arch string) (string, error) {
 
 // buildOncePerRun brings the binary up to date, and returns its source files. That takes a second even if nothing
 // has changed, so the first package of a run of "go test" leaves the list in the run's folder, for the others.
+// top is the root of the module, and out the path of the binary.
 func buildOncePerRun(top, arch, out string) (sources []string, err error) {
-	list := ""
+	list := "" // Outside "go test" there is no list: reading "" fails, and nothing is written.
 	if dir := runFolder(os.Args[0]); dir != "" {
 		list = filepath.Join(dir, "haobox-sources-"+arch)
 	}

@@ -25,7 +25,8 @@ import (
 // Patience bounds each wait for something that must happen, also on a busy machine.
 const Patience = platformtest.Patience
 
-// Node is a node on the embedded engine. It runs the real commands and daemons, without privileges.
+// Node is a node on the embedded engine, which stands in for corosync. It runs the real commands and daemons, without
+// privileges.
 type Node struct {
 	// Name is the node's name, and Root the folder that it takes for /.
 	Name, Root string
@@ -180,7 +181,8 @@ func (n *Node) start(args ...string) *Daemon {
 		n.t.Fatal(err)
 	}
 	n.t.Cleanup(func() {
-		// Its agents go too. One that the daemon has just stopped in order to kill it would otherwise stay forever.
+		// The agents are killed too. One that the daemon has just paused in order to kill it would otherwise stay
+		// forever. Signal 0 only tests that the daemon's process still exists.
 		if cmd.Process.Signal(syscall.Signal(0)) == nil {
 			_ = proc.KillTree(cmd.Process.Pid)
 		}
@@ -195,7 +197,8 @@ func (n *Node) start(args ...string) *Daemon {
 	return &Daemon{n.t, cmd.Process}
 }
 
-// checkStarted returns nil if a daemon has started. Only then does it say that a route does not exist.
+// checkStarted returns nil if a daemon has started. It asks for a route that does not exist, because a daemon answers
+// with 404 only once it has all its routes.
 func checkStarted(socket string) error {
 	client := unixhttp.Client{Dial: func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", socket)
@@ -211,8 +214,10 @@ func checkStarted(socket string) error {
 func (d *Daemon) Signal(sig syscall.Signal) {
 	d.t.Helper()
 	err := d.process.Signal(sig)
-	for again := err == nil && sig == syscall.SIGSTOP; again; again = errors.Is(err, syscall.EINTR) {
+	mustWait := err == nil && sig == syscall.SIGSTOP
+	for mustWait {
 		_, err = syscall.Wait4(d.process.Pid, nil, syscall.WUNTRACED, nil)
+		mustWait = errors.Is(err, syscall.EINTR)
 	}
 	if err != nil {
 		d.t.Fatalf("signal %v: %v", sig, err)
@@ -245,6 +250,7 @@ func Tap(t testing.TB, from, to string, each func(*http.Request)) {
 			DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, "unix", to)
 			}},
+		// If the daemon fails, the client sees a broken connection, and no status 502 from the proxy.
 		ErrorHandler: func(http.ResponseWriter, *http.Request, error) { panic(http.ErrAbortHandler) },
 	}}
 	go server.Serve(l)

@@ -36,8 +36,8 @@ func Main(m *testing.M, names []string, run func() int) {
 }
 
 // Scripts runs every testscript of the folder dir (*.txtar) as a subtest, with
-// the commands of Main in PATH and the folder packaging as $PACKAGING. dir is the
-// folder testdata at the top, or one in it. update rewrites what "cmp" compares with.
+// the commands of Main in PATH and the repository's folder packaging as $PACKAGING. dir is the repository's top-level
+// folder testdata, or one in it. update rewrites the expected files of "cmp" with what the commands have printed.
 //
 // Beside the standard conditions there are [guest], true in a virtual machine of
 // tools/vm; [file:PATH], true if that exists; and [kernel:NAME], true if the kernel
@@ -73,15 +73,15 @@ func SymlinkScripts(t *testing.T, dir string, names []string) {
 
 func scriptParams(t *testing.T, dir string, update bool) testscript.Params {
 	t.Helper()
-	platformtest.Contain()
-	top, _, _ := strings.Cut(dir, "testdata")
-	packaging, err := filepath.Abs(top + "packaging")
+	platformtest.Contain() // Whatever the scripts leave running ends with this process.
+	repoRoot, _, _ := strings.Cut(dir, "testdata")
+	packaging, err := filepath.Abs(repoRoot + "packaging")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return testscript.Params{
 		Dir:                dir,
-		WorkdirRoot:        platformtest.ShortDir(t), // for sockets
+		WorkdirRoot:        platformtest.ShortDir(t), // The path of a unix socket must be short.
 		UpdateScripts:      update,
 		RequireUniqueNames: true,
 		Condition:          condition,
@@ -90,7 +90,7 @@ func scriptParams(t *testing.T, dir string, update bool) testscript.Params {
 			e.Setenv("PACKAGING", packaging)
 			e.Setenv("LC_ALL", "C.UTF-8")
 			e.Setenv("TZ", "UTC")
-			e.Setenv("SMAPID_INSTANT", "1") // A script that is about latency names its delays.
+			e.Setenv("SMAPID_INSTANT", "1") // The simulated z/VM answers at once, unless a script sets a delay.
 			return nil
 		},
 	}

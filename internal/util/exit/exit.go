@@ -7,9 +7,8 @@ import (
 	"io"
 )
 
-// Error carries an exit status that is part of a contract. With Err set,
-// main prints it as one line on standard error; without, the applet has said
-// what there is to say.
+// Error carries an exit status on which the callers of a command rely. If Err is set, Status prints it. If it is nil,
+// the command has already printed all that it has to say.
 type Error struct {
 	Code int
 	Err  error
@@ -37,8 +36,8 @@ func Errorf(code int, format string, args ...any) error {
 	return &Error{Code: code, Err: fmt.Errorf(format, args...)}
 }
 
-// Status is the exit status of a process whose Run gave err. What is still to
-// be said of it goes to stderr as one line.
+// Status prints the text of err to stderr, if it has one, and returns the exit status of a command that has ended with
+// err. That is 1 for any error but an *Error.
 func Status(err error, stderr io.Writer) int {
 	var ended *Error
 	switch {

@@ -52,6 +52,7 @@ func (c Codec[T]) faults() (faults []string, err error) {
 		return nil, err
 	}
 	for _, path := range slices.Sorted(maps.Keys(sent)) {
+		// A leaf that is nil was sent as zero, so nothing shows that the codec carries it.
 		if sent[path] == nil || got[path] != sent[path] {
 			faults = append(faults, path+" is lost: make the codec carry it, or add it to Local")
 		}
@@ -126,6 +127,8 @@ func (f *filler) given(t reflect.Type) (reflect.Value, bool) {
 	return reflect.Value{}, false
 }
 
+// fill sets v, and all that is in it, to values other than zero. A struct in Values is not used here: fillParts puts
+// it into an interface, and then fills it.
 func (f *filler) fill(v reflect.Value) {
 	if value, ok := f.given(v.Type()); ok && value.Kind() != reflect.Struct {
 		v.Set(value)
@@ -198,6 +201,7 @@ func leavesOf(pointer any, local map[string]bool) map[string]any {
 	return c.leaves
 }
 
+// collector gathers the result of leavesOf. seen holds the pointers that it has followed already.
 type collector struct {
 	local  map[string]bool
 	seen   map[any]bool

@@ -2,7 +2,11 @@
 // The first entries are written. Later ones are only counted, and one summary is written in their place.
 //
 //	if f.Pass(address, line, now) { write(line) }
-//	for _, h := range f.Due(now) { write(h.N, h.Last) } // now and then
+//
+// and at regular intervals:
+//
+//	due, _ := f.Due(now)
+//	for _, h := range due { write(h.N, h.Last) }
 package fold
 
 import (
@@ -28,18 +32,19 @@ type Folder[T any] struct {
 	by map[string]*account[T]
 }
 
-// Held stands for N entries that did not pass.
+// Held is the summary of N entries that did not pass. Only the last of them is kept.
 type Held[T any] struct {
 	N    int
 	Last T
 }
 
+// account is what a Folder knows about one key.
 type account[T any] struct {
 	allowance *rate.Limiter
 	held      Held[T]
 }
 
-// Pass reports whether an entry is to be written now. If not, Due returns it later.
+// Pass reports whether an entry is to be written now. If not, it is counted in a summary that Due returns later.
 func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -61,6 +66,7 @@ func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
 		a = &account[T]{allowance: rate.NewLimiter(rate.Every(f.Every), f.Burst)}
 		f.by[key] = a
 	}
+	// While a summary is waiting, no later entry may overtake it.
 	if a.held.N == 0 && a.allowance.AllowN(now, 1) {
 		return true
 	}
@@ -68,17 +74,18 @@ func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
 	return false
 }
 
-// Due returns the counts that are to be written now, and reports whether others wait.
+// Due returns the summaries that are to be written now, and reports whether others wait.
 func (f *Folder[T]) Due(now time.Time) (due []Held[T], more bool) {
 	return f.release(func(a *account[T]) bool { return a.allowance.AllowN(now, 1) })
 }
 
-// Flush returns all counts. Call it when the log ends, or when somebody wants to read it.
+// Flush returns all summaries. Call it when the log ends, or when somebody wants to read it.
 func (f *Folder[T]) Flush() []Held[T] {
 	all, _ := f.release(func(*account[T]) bool { return true })
 	return all
 }
 
+// release takes out the summaries that may permits, in the order of their keys. more says that others remain.
 func (f *Folder[T]) release(may func(*account[T]) bool) (due []Held[T], more bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -93,8 +100,8 @@ func (f *Folder[T]) release(may func(*account[T]) bool) (due []Held[T], more boo
 	return due, more
 }
 
-// Short makes somebody else's text fit for a log: one line of printable characters,
-// with at most limit bytes. If it cuts the text, it adds three dots.
+// Short makes somebody else's text fit for a log: one line of printable characters. It keeps at most limit bytes,
+// and adds three dots after them if it has cut the text.
 func Short(text string, limit int) string {
 	var out []byte
 	for _, r := range text {

@@ -49,7 +49,8 @@ type Attempt struct {
 // Guesses limits wrong passwords. The zero value is ready, and safe for concurrent use.
 type Guesses struct {
 	mu sync.Mutex
-	// firstGuessAt is the time of the first guess. Times count from it, so setting the clock changes nothing.
+	// firstGuessAt is the time of the first guess. The ledgers hold durations since then. These come from the
+	// monotonic clock, so setting the time of day changes nothing.
 	firstGuessAt                                time.Time
 	networks, accounts, clients, groups, relays ledger
 }
@@ -69,9 +70,10 @@ type charge struct {
 	interval  time.Duration
 }
 
+// charge returns what a guess would cost a name. It takes nothing yet; pay does.
 func (l *ledger) charge(name string, burst int, interval time.Duration) charge {
 	if *l == nil {
-		*l = make(ledger, 1<<16)
+		*l = make(ledger, 1<<16) // The first 16 bits of the hash choose the cell.
 	}
 	sum := sha256.Sum256([]byte(name))
 	return charge{&(*l)[binary.BigEndian.Uint16(sum[:])], time.Duration(burst) * interval, interval}
@@ -93,8 +95,9 @@ func (g *Guesses) Begin(a Attempt, now time.Time) *Guess {
 	defer g.mu.Unlock()
 	account := canonicalAccount(a.Account)
 	if a.Client != "" {
-		if guess := g.pay(now, g.clients.charge(a.Client, ClientBurst, AccountInterval),
-			g.groups.charge(account+" "+a.Group, AccountBurst, AccountInterval)); guess != nil {
+		guess := g.pay(now, g.clients.charge(a.Client, ClientBurst, AccountInterval),
+			g.groups.charge(account+" "+a.Group, AccountBurst, AccountInterval))
+		if guess != nil {
 			guess.Known = true
 			return guess
 		}
@@ -110,7 +113,7 @@ func (g *Guesses) Relay(user, server string, now time.Time) *Guess {
 	return g.pay(now, g.relays.charge(user+" "+server, RelayBurst, RelayInterval))
 }
 
-// pay takes all charges or none.
+// pay takes all charges. If one exceeds its budget, it takes none and returns nil. The caller holds g.mu.
 func (g *Guesses) pay(now time.Time, charges ...charge) *Guess {
 	if g.firstGuessAt.IsZero() {
 		g.firstGuessAt = now
@@ -147,7 +150,7 @@ func canonicalAccount(name string) string {
 		return ""
 	}
 	name, _, _ = strings.Cut(name, "@")
-	name = name[strings.LastIndexAny(name, `\/+`)+1:]
+	name = name[strings.LastIndexAny(name, `\/+`)+1:] // winbind may put a domain before any of these separators.
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsLetter(r) && !unicode.IsDigit(r) {
 			return -1

@@ -25,7 +25,7 @@ const (
 	talking
 	heavy
 	known
-	stages
+	stages // the number of stages
 )
 
 // A stranger (a client that has not logged in) moves on to the next stage when the server has read from it, or written
@@ -50,6 +50,16 @@ type Places struct {
 	Heavy int
 	// Known is for those who have proved who they are. The default is 1,024.
 	Known int
+}
+
+// of returns the number of places of a stage.
+func (p Places) of(s stage) int {
+	return [stages]int{
+		silent:  cmp.Or(p.Silent, 2048),
+		talking: cmp.Or(p.Talking, 512),
+		heavy:   cmp.Or(p.Heavy, 32),
+		known:   cmp.Or(p.Known, 1024),
+	}[s]
 }
 
 // Room bounds the connections of a server. It refuses nobody: when a stage is full, it
@@ -151,9 +161,7 @@ func (r *Room) place(c *Conn, s stage, crowd string) []*Conn {
 
 // trim removes connections from a stage until they fit into its places, and returns them for the caller to close.
 func (r *Room) trim(s stage) (out []*Conn) {
-	l, p := &r.lines[s], r.Places
-	places := [stages]int{cmp.Or(p.Silent, 2048), cmp.Or(p.Talking, 512), cmp.Or(p.Heavy, 32),
-		cmp.Or(p.Known, 1024)}[s]
+	l, places := &r.lines[s], r.Places.of(s)
 	for len(l.conns) > min(places, cmp.Or(l.reducedLimit, places)) {
 		among := l.conns
 		if s != known {
@@ -161,6 +169,8 @@ func (r *Room) trim(s stage) (out []*Conn) {
 			// address for each connection, those six would be the largest crowd, and be closed as soon as they arrive.
 			among = among[:len(among)/2]
 		}
+		// MaxFunc returns the first of equals, which is the oldest connection of the largest crowd. among is not
+		// empty, because a line that is too long has at least two connections.
 		c := slices.MaxFunc(among, func(a, b *Conn) int { return *a.size - *b.size })
 		r.remove(c)
 		out = append(out, c)
@@ -168,6 +178,7 @@ func (r *Room) trim(s stage) (out []*Conn) {
 	return out
 }
 
+// remove takes the place of c away, if it still has one. The caller holds the lock.
 func (r *Room) remove(c *Conn) {
 	if c.size == nil {
 		return
@@ -238,7 +249,8 @@ func (c *Conn) Known(owner string) {
 	})
 }
 
-// Stranger says that the connection now serves somebody at this address who has proved nothing.
+// Stranger says that the connection now serves somebody at this address who has proved nothing. It counts as
+// talking from then on, unless it is heavy already.
 func (c *Conn) Stranger(from netip.Addr) {
 	c.update(func() []*Conn {
 		if c.stage == heavy {

@@ -32,8 +32,9 @@ type Command struct {
 
 // Rules say how a program reads its command line. The zero value is getopt_long(3).
 type Rules struct {
+	// Syntax is GNU, POSIX or Go. Go also accepts -name for a long option, and takes a negative number for an operand.
 	Syntax Syntax
-	// FaultsAreOperands makes a word with a fault an operand, for the program to judge.
+	// FaultsAreOperands passes a word with a syntax error (a fault) on as an operand, for the program to judge.
 	FaultsAreOperands bool
 }
 
@@ -52,19 +53,19 @@ func (r Rules) Rearrange(root Command, args []string) (words []string, faults []
 		case word == "--":
 			l.optionsEnded = true
 		default:
-			w := reader{syntax: r.Syntax, options: l.options, following: args[1:]}
-			w.read(word)
-			used += w.valuesTaken
-			if r.FaultsAreOperands && len(w.faults) > 0 {
+			// One word may hold several options, and the last of them may take the next word as its value.
+			parsed := reader{syntax: r.Syntax, options: l.options, following: args[1:]}
+			parsed.read(word)
+			if r.FaultsAreOperands && len(parsed.faults) > 0 {
 				l.addOperand(word)
-				used = 1
 				break
 			}
-			for _, f := range w.faults {
+			used += parsed.valuesTaken
+			for _, f := range parsed.faults {
 				f.Subcommands = slices.Clone(l.path)
 			}
-			l.settings = append(l.settings, w.settings...)
-			faults = append(faults, w.faults...)
+			l.settings = append(l.settings, parsed.settings...)
+			faults = append(faults, parsed.faults...)
 		}
 		args = args[used:]
 	}
@@ -86,13 +87,14 @@ type line struct {
 	command      Command  // the innermost command so far
 	path         []string // the names of the subcommands that lead to it
 	options      []visibleOption
-	shared       bool // options is final, because an outer command shares its options
-	settings     []setting
+	shared       bool      // options is final, because an outer command shares its options
+	settings     []setting // the options that were found, as they will be written
 	operands     []string
 	optionsEnded bool
 }
 
-// enter makes c the innermost command.
+// enter makes c the innermost command, and its options the ones that may follow. If c shares its options, those of its
+// subcommands are added, and the set stays the same for the rest of the line.
 func (l *line) enter(c Command) {
 	l.command = c
 	if l.shared {
@@ -109,6 +111,7 @@ func (l *line) enter(c Command) {
 	if !l.shared {
 		return
 	}
+	// The first name identifies an option. If several commands declare it, the first declaration counts.
 	for _, sub := range c.Subcommands {
 		for _, o := range sub.Options {
 			if !slices.ContainsFunc(l.options, func(v visibleOption) bool { return v.Names[0] == o.Names[0] }) {

@@ -7,6 +7,10 @@ import (
 	"strings"
 )
 
+// This file reads the options in one word of a command line. The package rearranges that line for a parser of Go
+// flags: it writes each option as "--name" or "--name=value", behind the command that declares it. A cluster is
+// several short options in one word, as in -vvq.
+
 // Arity says whether an option takes a value.
 type Arity int
 
@@ -73,27 +77,28 @@ func (e *SyntaxError) Unwrap() error { return e.Err }
 // setting is an option as it stands in the rearranged line.
 type setting struct {
 	word  string // "--name" or "--name=value"
-	depth int    // as in visibleOption
+	depth int    // the number of subcommands that stand before it, or innermost if it follows them all
 }
 
 // reader reads one word that begins with a dash.
 type reader struct {
 	syntax    Syntax
-	options   []visibleOption
-	following []string // the words after it
+	options   []visibleOption // those that are allowed at this place of the line
+	following []string        // the words after it
 
 	settings    []setting
 	faults      []*SyntaxError
 	valuesTaken int // 1 if the next word is a value of this one
 }
 
+// read adds the options in word to r.settings, and its mistakes to r.faults.
 func (r *reader) read(word string) {
 	spelling, _, _ := strings.Cut(word, "=")
 	twoDashes := strings.HasPrefix(word, "--")
 	switch {
 	case twoDashes && r.syntax != POSIX, twoDashes && r.isLongName(word[2:]):
 		r.readLong(word)
-	case r.syntax == Go && r.isLongName(spelling[1:]):
+	case r.syntax == Go && r.isLongName(spelling[1:]): // -name means --name.
 		r.readLong("-" + word)
 	default:
 		r.readCluster(word[1:])

@@ -9,9 +9,9 @@ import (
 	"testing"
 )
 
-// Scenarios plays the files testdata/scenarios/*.txt, in parallel: what happens to a
-// small cluster, one line each. What play returns is what the cluster did, and is in
-// the golden file beside.
+// Scenarios runs a parallel subtest for each file testdata/scenarios/NAME.txt. Such a file says what happens to a
+// small cluster, one event in each line. play gets its text and returns what the cluster did, which must match
+// NAME.golden.
 func Scenarios(t *testing.T, play func(t *testing.T, text string) string) {
 	t.Helper()
 	files, err := filepath.Glob("testdata/scenarios/*.txt")
@@ -31,8 +31,8 @@ func Scenarios(t *testing.T, play func(t *testing.T, text string) string) {
 	}
 }
 
-// Lines calls do with the words of each line of a scenario, and writes the line to
-// out before. Comments begin with "#" and are only written.
+// Lines echoes each line of a scenario to out, and then calls do with its words. A line that begins with "#" is a
+// comment, and is only echoed.
 func Lines(text string, out io.Writer, do func(words []string)) {
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)

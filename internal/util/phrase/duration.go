@@ -10,6 +10,7 @@ const day = 24 * time.Hour
 // Duration formats a duration for people, rounded to at most two units: "200 ms", "1.5 s", "90 s", "10 min",
 // "2 h 5 min", "3 days". A caller that wants less precision rounds first.
 func Duration(d time.Duration) string {
+	// Each case compares the rounded value, so that 999.9 ms becomes "1 s" and not "1000 ms".
 	switch {
 	case d < 0:
 		return "-" + Duration(d.Abs())
@@ -20,7 +21,7 @@ func Duration(d time.Duration) string {
 	case d.Round(time.Millisecond) < time.Second:
 		return fmt.Sprintf("%d ms", d.Round(time.Millisecond).Milliseconds())
 	case d.Round(10*time.Millisecond) < 2*time.Minute:
-		return fmt.Sprintf("%.5g s", d.Round(10*time.Millisecond).Seconds())
+		return fmt.Sprintf("%.5g s", d.Round(10*time.Millisecond).Seconds()) // "119.99" has five digits.
 	case d.Round(time.Second) < time.Hour:
 		d = d.Round(time.Second)
 		return fmt.Sprintf("%d min", d/time.Minute) + remainder(int(d%time.Minute/time.Second), "s")

@@ -18,9 +18,17 @@ import (
 // ErrNoAnswer means that the input has ended, or that the line was empty.
 var ErrNoAnswer = errors.New("nothing was typed")
 
-// Prompter asks one question at a time. Its zero value is ready, and it is safe for concurrent use.
+// maxInput bounds all that one Prompter reads, in bytes.
+const maxInput = 64 << 10
+
+// Prompter asks one question at a time. Its zero value is ready, and it is safe for concurrent use. It reads ahead, so
+// it must be the only reader of standard input.
+//
+// A question that its context interrupts leaves a read behind, which would take the next line. So that context should
+// be one whose end also ends the command.
 type Prompter struct {
 	mu sync.Mutex
+	// in reads the standard input of the first question's Env.
 	in *bufio.Reader
 }
 
@@ -47,22 +55,18 @@ func (p *Prompter) line(ctx context.Context, env platform.Env, secret bool, ques
 		defer fmt.Fprintln(env.Stderr) // No terminal echoes an Enter, so end the line of the question here.
 	}
 	if p.in == nil {
-		p.in = bufio.NewReader(io.LimitReader(env.Stdin, 64<<10))
+		p.in = bufio.NewReader(io.LimitReader(env.Stdin, maxInput))
 	}
-	type answer struct {
-		text string
-		err  error
-	}
-	got := make(chan answer, 1)
+	got := make(chan string, 1)
 	go func() { // A read from a terminal cannot be interrupted, so this goroutine may outlive ctx.
-		text, err := p.in.ReadString('\n')
-		got <- answer{text, err}
+		text, _ := p.in.ReadString('\n') // An error counts as the end of the input. A last line needs no newline.
+		got <- text
 	}()
 	select {
 	case <-ctx.Done():
 		return "", ctx.Err()
-	case a := <-got:
-		if text := strings.TrimRight(a.text, "\r\n"); text != "" {
+	case typed := <-got:
+		if text := strings.TrimRight(typed, "\r\n"); text != "" {
 			return text, nil
 		}
 		return "", ErrNoAnswer

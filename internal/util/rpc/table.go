@@ -17,6 +17,7 @@ type Row struct {
 	// In and Out are the types of the input and the output.
 	In, Out reflect.Type
 
+	// handle takes the result of Decode, which is a pointer to an In.
 	handle func(ctx context.Context, in any) (any, error)
 }
 
@@ -53,7 +54,8 @@ func (r Row) Target(input json.RawMessage) string {
 	return ""
 }
 
-// RootOnly reports whether consoles are refused. That is also so for an operation that names no permission.
+// RootOnly reports whether only root on a node may call the operation, and no console such as luci. That is also so
+// for an operation that names no permission.
 func (r Row) RootOnly() bool { return r.Permission == access.Root || r.Permission == "" }
 
 // Table is the Endpoint that runs handlers in this process.
@@ -68,7 +70,7 @@ func (t Table) Find(name string) (Row, error) {
 	return t[i], nil
 }
 
-// Call implements Endpoint. It always has a reply.
+// Call implements Endpoint. Its error is always nil, because a refusal or a failure is part of the reply.
 func (t Table) Call(ctx context.Context, r Request, progress func(string)) (Reply, error) {
 	row, err := t.Find(r.Operation)
 	if err != nil {
@@ -77,6 +79,8 @@ func (t Table) Call(ctx context.Context, r Request, progress func(string)) (Repl
 	if row.RootOnly() && r.Console != "" {
 		return Refuse(Errorf(Forbidden, "only root on a node may use %s; run the command there", row.Name)), nil
 	}
+	// A guest is a client that is not trusted yet, such as a machine that wants to join. Guests may call only the
+	// operations for guests, and nobody else may call those.
 	if row.Guests != r.Guest.IsValid() {
 		return Refuse(Errorf(Forbidden, "%s is not available to this kind of client", row.Name)), nil
 	}
@@ -84,13 +88,15 @@ func (t Table) Call(ctx context.Context, r Request, progress func(string)) (Repl
 	if err != nil {
 		return Refuse(err), nil
 	}
+	// Through its context, the handler learns who is calling, and reports its progress until it has returned.
 	c := &call{origin: r.Origin, answers: r.Answers, progress: progress}
 	defer c.end()
 	ctx, cancel := context.WithTimeout(context.WithValue(ctx, callKey{}, c), row.TimeLimit())
 	defer cancel()
 	out, failure := row.handle(ctx, in)
-	output, err := json.Marshal(out)
-	if err := errors.Join(failure, err); err != nil {
+	output, encodeErr := json.Marshal(out)
+	if err := errors.Join(failure, encodeErr); err != nil {
+		// A handler that fails may still have a partial result, so the output is sent too.
 		return Reply{Output: output, Error: Refuse(err).Error}, nil
 	}
 	return Reply{Output: output}, nil

@@ -109,7 +109,7 @@ func ReadReply(progress func(string), lines func(each func([]byte) error) error)
 		switch {
 		case line.Reply != nil:
 			reply = line.Reply
-			return io.EOF
+			return io.EOF // This only ends the reading. The error is ignored below, because there is a reply.
 		case line.Unreachable != "":
 			return Unreachable(errors.New(line.Unreachable))
 		case line.Lost != "":

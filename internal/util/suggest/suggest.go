@@ -8,19 +8,21 @@ import (
 	"github.com/xrash/smetrics"
 )
 
-// Closest returns the choice that is most like word, or "" if none is near: more than a third of the letters differ.
-// Two letters that have changed places are near, and so is the beginning of a choice from three letters on.
+// Closest returns the choice with the smallest edit distance from word, ignoring case. It returns "" if every choice
+// differs in more than about a third of the letters. Two swapped neighbours count as one edit, and so does an
+// abbreviation of at least three letters. Of equally good choices, the first one wins.
 func Closest(word string, choices []string) string {
 	word = strings.ToLower(word)
-	best, least := "", max(1, (len(word)+1)/3)+1
+	maxDistance := max(1, (len(word)+1)/3)
+	best, least := "", maxDistance+1
 	for _, choice := range choices {
 		other := strings.ToLower(choice)
-		distance := smetrics.WagnerFischer(word, other, 1, 1, 1)
+		distance := smetrics.WagnerFischer(word, other, 1, 1, 1) // Inserting, deleting and replacing cost 1 each.
 		abbreviates := len(word) >= 3 && strings.HasPrefix(other, word)
 		if abbreviates || swapped(word, other) {
 			distance = min(distance, 1)
 		}
-		if distance < least && distance < len(word) {
+		if distance < least && distance < len(word) { // A word of one letter is not near every other letter.
 			best, least = choice, distance
 		}
 	}

@@ -167,7 +167,7 @@ func Serve(ctx context.Context, l net.Listener, h http.Handler) error {
 		}
 	})
 	err := s.Serve(l)
-	if !stop() {
+	if !stop() { // The shutdown has begun. s.Serve returns at once then, while requests are still under way.
 		<-closed
 	}
 	if errors.Is(err, http.ErrServerClosed) {
@@ -275,14 +275,15 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	defer conn.Close()
 	// The end of ctx ends reads and writes that wait.
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	// An http.Transport would write in the background. Here the caller knows on return
-	// whether its request has left, which clulog needs.
+	// fail reports the end of ctx in place of the closed connection that follows from it.
 	fail := func(what string, err error) error {
 		if ctx.Err() != nil {
 			err = ctx.Err()
 		}
 		return fmt.Errorf("%s: %w", what, err)
 	}
+	// An http.Transport would write in the background. Here the caller knows on return whether its request has left,
+	// which the command clulog needs.
 	if err := req.Write(conn); err != nil {
 		return fail("send the request to the daemon", err)
 	}
@@ -335,6 +336,7 @@ func (c *Client) Exchange(ctx context.Context, method, path string, in any, each
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
+	// ctx bounds the whole exchange, but begin only the wait for the header. stopLimit lifts that second limit.
 	stopLimit := context.AfterFunc(begin, func() { conn.Close() })
 	defer stopLimit()
 	fail := func(what string, err error) error {
@@ -354,7 +356,7 @@ func (c *Client) Exchange(ctx context.Context, method, path string, in any, each
 		return fail("read the daemon's answer", err)
 	}
 	// The body is not closed: that reads it to its end, which may never come.
-	if !stopLimit() {
+	if !stopLimit() { // The limit has expired first, and closes the connection.
 		return fail("read the daemon's answer", context.DeadlineExceeded)
 	}
 	if resp.StatusCode >= 400 {
@@ -383,7 +385,7 @@ func Stream(w http.ResponseWriter) (write func(v any) error) {
 	w.Header().Set("Content-Type", "application/jsonl")
 	w.WriteHeader(http.StatusOK)
 	c := http.NewResponseController(w)
-	_ = c.Flush()
+	_ = c.Flush() // This sends the header now. If the client is gone, the first write reports that.
 	return func(v any) error {
 		b, err := json.Marshal(v)
 		if err != nil {

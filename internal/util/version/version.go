@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// file is the newest release or release candidate. tools/version reads it too.
+// file is the text of the file VERSION: the newest release or release candidate. tools/version reads it too.
 //
 //go:embed VERSION
 var file string
@@ -29,7 +29,11 @@ func String() string {
 	return withRevision(strings.TrimSpace(file), info.Main.Version)
 }
 
-// withRevision adds to release what the version of the module says of the commit.
+// withRevision returns release, followed by the commit if module, the version that the go command has recorded, names
+// one. For the release 1.2.3:
+//
+//	v1.2.3+dirty                               gives 1.2.3+dirty
+//	v1.2.4-0.20250101000000-abcdef123456+dirty gives 1.2.3+abcdef123456.dirty
 func withRevision(release, module string) string {
 	if slices.Contains([]string{"", "(devel)", "v" + release}, module) {
 		return release

@@ -9,7 +9,7 @@ const declaration = `<?xml version="1.0"?>`
 type Layout struct {
 	// Indent is put in front of an element once for each of its ancestors.
 	Indent string
-	// Width is where the attributes of a tag go on in the next line, or 0 for never.
+	// Width is the column at which the attributes of a tag are wrapped, or 0 for never.
 	Width int
 }
 
@@ -21,9 +21,11 @@ func (l Layout) Write(root *Element) []byte {
 	return []byte(b.String())
 }
 
+// element writes e with its descendants. The Note of an element becomes a comment before it.
 func (l Layout) element(b *strings.Builder, e *Element, indent string) {
 	if e.Note != "" {
-		// A comment must not hold two hyphens in a row.
+		// An XML comment must not hold two hyphens in a row. One pass is not enough, because it turns "---" into "-
+		// --".
 		note := strings.ReplaceAll(strings.ReplaceAll(e.Note, "--", "- -"), "--", "- -")
 		b.WriteString(indent + "<!-- " + strings.ReplaceAll(note, "\n", "\n"+indent) + " -->\n")
 	}
@@ -44,7 +46,7 @@ func (l Layout) element(b *strings.Builder, e *Element, indent string) {
 	b.WriteString("</" + e.Name + ">\n")
 }
 
-// startTag writes all of the start tag but its end.
+// startTag writes the start tag without its closing ">" or "/>". Wrapped attributes line up with the first one.
 func (l Layout) startTag(b *strings.Builder, e *Element, indent string) {
 	head := indent + "<" + e.Name
 	b.WriteString(head)

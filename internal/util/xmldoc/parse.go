@@ -12,6 +12,9 @@ import (
 
 const byteOrderMark = "\ufeff"
 
+// wholeFile is the offset of a fault that has no place in the text.
+const wholeFile = -1
+
 // Parse reads a document. name is used in positions only. The error is a
 // *SyntaxError for the first fault: what follows a broken tag cannot be
 // judged.
@@ -21,7 +24,7 @@ const byteOrderMark = "\ufeff"
 func Parse(name string, text []byte) (*Document, error) {
 	p := &parser{doc: &Document{Name: name, lines: []int{0}}}
 	if len(text) > MaxSize {
-		return nil, p.fail(-1, ErrTooLong, fmt.Sprintf("%d bytes, but the limit is %d", len(text), MaxSize))
+		return nil, p.fail(wholeFile, ErrTooLong, fmt.Sprintf("%d bytes, but the limit is %d", len(text), MaxSize))
 	}
 	if err := p.source(text); err != nil {
 		return nil, err
@@ -38,18 +41,18 @@ type parser struct {
 	depth int
 }
 
-// source sets the document's text in UTF-8 and its line starts.
+// source sets the document's text in UTF-8, and the two indexes that turn an offset into a line and a column.
 func (p *parser) source(text []byte) error {
 	s := string(text)
 	if isUTF16(s) {
-		return p.fail(-1, ErrEncoding, "found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1")
+		return p.fail(wholeFile, ErrEncoding, "found UTF-16; allowed: UTF-8, US-ASCII, ISO-8859-1")
 	}
 	s, p.doc.bom = strings.CutPrefix(s, byteOrderMark)
 	enc := declaredEncoding(s)
 	if slices.Contains([]string{"iso-8859-1", "iso8859-1", "latin1", "latin-1"}, strings.ToLower(enc)) {
 		s, p.doc.encoding = decodeLatin1(s), enc
 	} else if !slices.Contains([]string{"", "utf-8", "utf8", "us-ascii", "ascii"}, strings.ToLower(enc)) {
-		return p.fail(-1, ErrEncoding, fmt.Sprintf("found %q; allowed: UTF-8, US-ASCII, ISO-8859-1", enc))
+		return p.fail(wholeFile, ErrEncoding, fmt.Sprintf("found %q; allowed: UTF-8, US-ASCII, ISO-8859-1", enc))
 	}
 	p.doc.src = s
 	for i := 0; i < len(s); i++ {
@@ -57,6 +60,7 @@ func (p *parser) source(text []byte) error {
 			p.doc.lines = append(p.doc.lines, i+1)
 		}
 	}
+	// runes has the number of characters before each chunk of runesEvery bytes. starts counts those of one chunk.
 	for i, n := 0, 0; i < len(s); i += runesEvery {
 		p.doc.runes = append(p.doc.runes, n)
 		n += starts(s[i:min(i+runesEvery, len(s))])
@@ -108,11 +112,12 @@ func encodeLatin1(s string) []byte {
 	return out
 }
 
-// fail returns a *SyntaxError at the offset, or for the whole file below 0.
+// fail returns a *SyntaxError at the offset, which may be wholeFile.
 func (p *parser) fail(off int, cause error, text string) error {
 	return &SyntaxError{Pos: p.doc.pos(off), Path: p.cur.Path(), Text: text, Err: cause}
 }
 
+// read builds the tree. Each node also keeps its text as it was written, so that the document can be saved unchanged.
 func (p *parser) read() error {
 	src := p.doc.src
 	dec := xml.NewDecoder(strings.NewReader(src))
@@ -146,7 +151,7 @@ func (p *parser) read() error {
 			fmt.Sprintf("the file ends inside <%s> of line %d", p.cur.Name, p.cur.Pos().Line))
 	}
 	if p.doc.Root == nil {
-		return p.fail(-1, ErrSyntax, "no root element")
+		return p.fail(wholeFile, ErrSyntax, "no root element")
 	}
 	return nil
 }
@@ -162,14 +167,14 @@ func Fault(err error) string {
 	if syn, ok := errors.AsType[*xml.SyntaxError](err); ok {
 		text = syn.Msg
 	}
-	for _, quoting := range [][2]string{
+	for _, quoting := range []struct{ prefix, safeText string }{
 		{"invalid character entity", "invalid character entity; write & as &amp;"},
 		{"illegal character code", "a character that XML does not allow"},
 		{"invalid XML name", "invalid XML name"},
 		{"invalid characters between", "invalid characters in an end tag"},
 	} {
-		if strings.HasPrefix(text, quoting[0]) {
-			return quoting[1]
+		if strings.HasPrefix(text, quoting.prefix) {
+			return quoting.safeText
 		}
 	}
 	return strings.Join(strings.Fields(text), " ")
@@ -223,38 +228,40 @@ func (p *parser) open(t xml.StartElement, start, end int) error {
 // has checked its form and resolved the values, in the same order.
 func (p *parser) attrs(e *Element, values []xml.Attr, start, end int) error {
 	src := p.doc.src
-	i := start + 1 + len(e.Name)
+	i := start + len("<") + len(e.Name)
 	if len(values) > 0 {
 		e.Attrs = make([]Attr, 0, len(values))
 	}
 	for _, v := range values {
-		from := i
+		spaceAt := i
 		i = skipSpace(src, i, end)
-		at := i
+		nameAt := i
 		name := rawName(v.Name)
 		i = skipSpace(src, i+len(name), end)
-		i = skipSpace(src, i+1, end) // "="
+		i = skipSpace(src, i+len("="), end)
 		if i >= end || !isQuote(src[i]) {
-			return p.fail(at, ErrSyntax, "attribute "+name+" without a quoted value")
+			return p.fail(nameAt, ErrSyntax, "attribute "+name+" without a quoted value")
 		}
-		close := strings.IndexByte(src[i+1:end], src[i])
-		if close < 0 {
-			return p.fail(at, ErrSyntax, "attribute "+name+" without its closing quote")
+		length := strings.IndexByte(src[i+1:end], src[i])
+		if length < 0 {
+			return p.fail(nameAt, ErrSyntax, "attribute "+name+" without its closing quote")
 		}
-		raw := src[i+1 : i+1+close]
-		i += close + 2
-		if at == from {
-			return p.fail(at, ErrSyntax, "no white space after a value; write a quote in it as &quot; or &apos;")
+		raw := src[i+1 : i+1+length]
+		i += length + len(`""`)
+		if nameAt == spaceAt {
+			return p.fail(nameAt, ErrSyntax, "no white space after a value; write a quote in it as &quot; or &apos;")
 		}
 		if e.Has(name) {
-			return p.fail(at, ErrSyntax, fmt.Sprintf("attribute %s twice in <%s>", name, e.Name))
+			return p.fail(nameAt, ErrSyntax, fmt.Sprintf("attribute %s twice in <%s>", name, e.Name))
 		}
 		if strings.ContainsAny(raw, "\t\r\n") {
 			v.Value = normalise(raw)
 		}
-		e.Attrs = append(e.Attrs, Attr{Name: name, Value: v.Value, off: at, raw: src[from:i], lead: src[from:at]})
+		e.Attrs = append(e.Attrs, Attr{
+			Name: name, Value: v.Value, off: nameAt, raw: src[spaceAt:i], lead: src[spaceAt:nameAt],
+		})
 	}
-	e.tail = strings.TrimRight(src[i:end], "/>")
+	e.tail = strings.TrimRight(src[i:end], "/>") // That leaves the white space at the end of the tag.
 	return nil
 }
 
@@ -270,6 +277,7 @@ func skipSpace(s string, i, end int) int {
 // 3.3.3). The decoder has checked the references.
 func normalise(raw string) string {
 	raw = strings.NewReplacer("\r\n", " ", "\t", " ", "\n", " ", "\r", " ").Replace(raw)
+	// encoding/xml has no function that resolves references, so it gets the value in a made-up element.
 	dec := xml.NewDecoder(strings.NewReader(`<a b="` + strings.ReplaceAll(raw, `"`, "&quot;") + `"/>`))
 	if tok, err := dec.RawToken(); err == nil {
 		if t, ok := tok.(xml.StartElement); ok && len(t.Attr) == 1 {

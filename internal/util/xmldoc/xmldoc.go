@@ -104,9 +104,9 @@ type Node struct {
 // Attr is an attribute.
 type Attr struct {
 	Name, Value string
-	off         int    // of the name in the source, -1 if added
-	raw         string // as written, with the white space before it; "" once changed
-	lead        string // that white space
+	off         int    // the offset of the name in the source, or -1 if an edit has added it
+	raw         string // the attribute as written, with the white space before it; "" once it is changed
+	lead        string // that white space, which a change keeps
 }
 
 // text returns the attribute as a start tag has it.
@@ -124,7 +124,7 @@ type Element struct {
 	Note string
 
 	doc    *Document
-	off    int    // of '<', -1 if added
+	off    int    // the offset of '<' in the source, or -1 if an edit has added it
 	tail   string // white space before '>' or '/>' of the start tag
 	endRaw string // the end tag as written, "" if there is none yet
 }
@@ -138,7 +138,7 @@ type Document struct {
 	nodes    []Node // prolog, root, epilog
 	src      string // the text in UTF-8, without a byte order mark
 	lines    []int  // offsets of line starts
-	runes    []int  // how many characters begin before each runesEvery bytes
+	runes    []int  // runes[i] is the number of characters that begin before the byte i*runesEvery
 	bom      bool
 	encoding string // a declared single-byte encoding, "" for UTF-8
 }
@@ -300,7 +300,7 @@ func (e *Element) Elements() []*Element {
 	if e == nil {
 		return nil
 	}
-	out := make([]*Element, 0, len(e.Nodes)/2)
+	out := make([]*Element, 0, len(e.Nodes)/2) // Elements usually alternate with white space.
 	for i := range e.Nodes {
 		if e.Nodes[i].Kind == KindElement {
 			out = append(out, e.Nodes[i].Element)
@@ -438,19 +438,19 @@ func (d *Document) pos(off int) Pos {
 	if !found {
 		line--
 	}
-	return Pos{File: d.Name, Line: line + 1, Column: d.before(off) - d.before(d.lines[line]) + 1}
+	return Pos{File: d.Name, Line: line + 1, Column: d.runesBefore(off) - d.runesBefore(d.lines[line]) + 1}
 }
 
 // runesEvery is the distance in bytes between the entries of Document.runes. Without that index, each position in a
 // file of one long line would need a count of the characters from the beginning of the file.
 const runesEvery = 4096
 
-// before is how many characters begin before an offset.
-func (d *Document) before(off int) int {
+// runesBefore returns how many characters begin before an offset.
+func (d *Document) runesBefore(off int) int {
 	if off == 0 {
 		return 0
 	}
-	at := (off - 1) / runesEvery
+	at := (off - 1) / runesEvery // off may be the end of the source, for which runes need not have an entry.
 	return d.runes[at] + starts(d.src[at*runesEvery:off])
 }
 
