@@ -11,8 +11,8 @@ const (
 	tick = 10 * time.Millisecond
 	// tickBytes of input and output count as much as a tick of processor time. Our choice.
 	tickBytes = 64 << 10
-	// busyShare is the part of one processor from which processes count as busy. Our choice: timers and heartbeats
-	// stay below a hundredth.
+	// Processes count as busy if they use more than 1/busyShare of one processor. Our choice: timers and heartbeats
+	// stay below that.
 	busyShare = 100
 )
 
@@ -20,12 +20,14 @@ const (
 // one that hangs.
 type Work map[int]int64
 
-// Add adds a process with its children that have ended. It gets the texts of proc_pid_stat(5) and proc_pid_io(5).
+// Add records the work of a process, including that of its children that have ended. stat and io are the texts of
+// /proc/PID/stat and /proc/PID/io. What is missing or malformed in them counts as no work.
 func (w Work) Add(pid int, stat, io string) {
 	number := func(s string) int64 { n, _ := strconv.ParseInt(strings.TrimSpace(s), 10, 64); return n }
-	// The four fields are utime, stime, cutime and cstime.
-	if f := StatFields(stat); len(f) > 14 {
-		w[pid] = number(f[11]) + number(f[12]) + number(f[13]) + number(f[14])
+	// These are the fields 14 to 17 of proc_pid_stat(5). StatFields begins with field 3.
+	const utime, stime, cutime, cstime = 11, 12, 13, 14
+	if f := StatFields(stat); len(f) > cstime {
+		w[pid] = number(f[utime]) + number(f[stime]) + number(f[cutime]) + number(f[cstime])
 	}
 	for line := range strings.Lines(io) {
 		if key, value, _ := strings.Cut(line, ":"); key == "read_bytes" || key == "write_bytes" {
@@ -38,7 +40,7 @@ func (w Work) Add(pid int, stat, io string) {
 func (w Work) BusySince(before Work, d time.Duration) bool {
 	var ticks int64
 	for pid, n := range w {
-		ticks += max(n-before[pid], 0)
+		ticks += max(n-before[pid], 0) // The count falls if a new process has got the ID of an old one.
 	}
 	return time.Duration(ticks)*tick > d/busyShare
 }

@@ -18,8 +18,9 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// validate prints every finding and the verdict.
+// validate is the work of ccs_config_validate. It checks a cluster.conf, and prints every finding and the verdict.
 func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
+	// The rules are the resource types. The installed agents are asked for those that are not built in.
 	rules := resource.Builtin()
 	if !c.Bool("no-update") {
 		rules = localnode.Rules(c.Context, t.env, doc, func(unknown []string) {
@@ -33,7 +34,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	})
 	for _, i := range report.Issues {
 		if i.Severity == severity.Problem || !c.Bool("quiet") {
-			fmt.Fprintln(t.env.Stderr, i.Legacy())
+			fmt.Fprintln(t.env.Stderr, i.Legacy()) // Scripts expect the wording of xmllint.
 		}
 	}
 	if !c.Bool("quiet") {
@@ -41,6 +42,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 	}
 	conf := config.Decode(doc)
 	// With -v, the notes say how this cluster would cope with large failures, if all its nodes were healthy.
+	// Without a Schedule, they leave out the services, whose placement can be simulated only for a valid file.
 	healthy := whatif.Cluster{Layout: conf.Layout()}
 	if report.Valid() && c.Bool("verbose") {
 		healthy.Schedule = state.Imagine(conf, conf.Set(rules))
@@ -65,8 +67,9 @@ func (t *validateCmd) hasResource(agent string) bool {
 
 // warnIfWorldReadable warns of a file with passwords that everybody may read.
 func (t *validateCmd) warnIfWorldReadable(doc *xmldoc.Document) {
+	const readableByOthers = 0o004
 	info, err := t.env.FS.Stat(doc.Name)
-	if err != nil || info.Mode().Perm()&0o004 == 0 {
+	if err != nil || info.Mode().Perm()&readableByOthers == 0 {
 		return
 	}
 	if e, attr := config.Decode(doc).Password(); e != nil {

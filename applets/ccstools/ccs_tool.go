@@ -40,7 +40,7 @@ const (
 
 // Exit statuses of ccs_tool(8).
 const (
-	toolExitFailed      = 1 // also that of a plain error
+	toolExitFailed      = 1 // An error that has no status of its own also exits with 1.
 	toolExitQueryFailed = 255
 )
 
@@ -60,6 +60,7 @@ func runTool(ctx context.Context, env platform.Env, args []string) error {
 	return cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 }
 
+// usageError words an error in the command line. An unknown option before the command counts as an unknown command.
 func usageError(c *cli.Context, err error, isSubcommand bool) error {
 	var fault *getopt.SyntaxError
 	if errors.As(err, &fault) && !isSubcommand {
@@ -151,7 +152,8 @@ func (t *toolCmd) edit(c *cli.Context, change func(doc *xmldoc.Document) error) 
 	return nil
 }
 
-// output writes a document to the file of -o, keeping what was there.
+// output writes a document to the file of -o, or else back to its own file. The old contents are kept in FILE.old. The
+// name "-" means standard output.
 func (t *toolCmd) output(c *cli.Context, doc *xmldoc.Document) error {
 	out := cmp.Or(c.String("output"), doc.Name)
 	if out == "-" {
@@ -179,7 +181,7 @@ func (t *toolCmd) query(c *cli.Context) error {
 		return err
 	}
 	ask := config.Query
-	if c.Bool("lite") {
+	if c.Bool("lite") { // This is -n, which allows only a small subset of XPath.
 		ask = config.QueryLite
 	}
 	value, err := ask(doc, c.Args().First())

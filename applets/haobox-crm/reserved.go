@@ -26,7 +26,8 @@ const (
 	standby, maintenanceMode = "standby", "maintenance-mode"
 )
 
-// isOrder reports whether Pacemaker itself acts on an attribute.
+// isOrder reports whether an attribute is such an instruction. An attribute without a node belongs to the cluster, and
+// is one if it has the name of a cluster property.
 func isOrder(a api.Attribute) bool {
 	if a.Node == "" {
 		return cib.IsProperty(a.Name)
@@ -35,7 +36,7 @@ func isOrder(a api.Attribute) bool {
 		strings.HasPrefix(a.Name, "fail-count-") || strings.HasPrefix(a.Name, "last-failure-")
 }
 
-// obey carries out the change of such an attribute, or refuses it.
+// obey carries out the change of an attribute for which isOrder is true, or refuses it.
 func (t command) obey(ctx context.Context, s api.SetAttribute) error {
 	asksToFence := cib.IsTrue(s.Value) || cib.Score(s.Value) > 0
 	switch {
@@ -47,7 +48,7 @@ func (t command) obey(ctx context.Context, s api.SetAttribute) error {
 	return t.fence(ctx, s.Node)
 }
 
-// fence returns when a node is off. Like Pacemaker, it fences nobody without quorum.
+// fence fences a node, and returns when that is off. Like Pacemaker, it fences nobody without quorum.
 func (t command) fence(ctx context.Context, node string) error {
 	s, err := t.status(ctx)
 	switch {
@@ -72,14 +73,15 @@ func (t command) fence(ctx context.Context, node string) error {
 	return nil
 }
 
-// fail returns the error for something that was not done, and logs it for the same reason as refuse.
+// fail returns the error for something that was not done, and also writes it to rgmanager's log, because agents
+// often discard what a command prints.
 func (t command) fail(ctx context.Context, format string, args ...any) error {
 	err := cmdline.Fail(t.name+": "+format, args...)
 	t.log(ctx, err.Error())
 	return err
 }
 
-// ofStatus returns the attributes with which Pacemaker would show a status.
+// ofStatus returns maintenance mode and the nodes on standby as attributes, which is how an agent asks for them.
 func ofStatus(s *api.Status) (all []api.Attribute) {
 	if !s.MaintenanceUntil.IsZero() {
 		all = append(all, api.Attribute{Name: maintenanceMode, Value: "true", Lifetime: api.Forever})

@@ -17,19 +17,20 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// Applet is the table's row.
+// Applet describes this command for the list of all commands in the haobox binary.
 var Applet = applet.Applet{
 	Name: rgmanagerhost.Name, Section: 8, Class: applet.Daemon,
 	Summary: "run the services of the cluster",
 	Run:     Run,
 }
 
-// Exit statuses of the original.
+// These exit statuses are those of the original, Red Hat's rgmanager, whose command line this one accepts.
 const (
 	exitUsage    = 1
-	exitArgument = 255
+	exitArgument = 255 // -C has a wrong value
 )
 
+// help is the template for -h. It lists the options.
 const help = "usage: rgmanager [options]\n{{options .Flags 4 15}}"
 
 // Run runs the command line args.
@@ -79,7 +80,7 @@ func flags(o *rgmanagerhost.Options) []cli.Flag {
 	}
 }
 
-// checkLocking is -C.
+// checkLocking checks the value of -C. The option has no effect, but a wrong value is still refused.
 func checkLocking(value string) error {
 	if value != "0" && value != "1" {
 		return exit.Errorf(exitArgument, "Unknown argument for -C: argument must be 1 or 0")

@@ -6,6 +6,11 @@
 //
 // Now and then, one member asks all for a checksum of their state. Those that differ from the most common checksum get
 // a snapshot.
+//
+// The "machine" is the replicated state machine. In an agreement, each member sends a hello (r.round collects them),
+// and a donor then sends its snapshot to those that need it (r.transfer). A member is "current" while its state is
+// that of the cluster. An era is a stretch of history without failures, and each command names the one in which it was
+// sent.
 
 package cluster
 
@@ -52,11 +57,11 @@ const UpdateAdvice = "run the same haobox release on all nodes, as /usr/share/do
 
 // versions is the part of a Replica that is about versions and checksums.
 type versions struct {
-	vm     Versioned // nil for a machine that has one version
-	known  map[Member]versionRange
+	vm     Versioned               // nil for a machine that has one version
+	known  map[Member]versionRange // what each member has announced
 	agreed Agreement
-	// compared are the checksums of the members so far, as of a question of
-	// asker; nil if there is none. asked is the number of this member's last one.
+	// compared has the checksums that have arrived in the comparison under way, and is nil if there is none. asker has
+	// begun that comparison, and question is its number. asked counts the comparisons that this member has begun.
 	compared        map[Member]uint64
 	asker           Member
 	question, asked uint64
@@ -78,9 +83,8 @@ func (s support) exceeds(o support) bool {
 	return s.all > o.all
 }
 
-// Notes are messages for replicas that know them. They look like commands of a
-// history that nobody has, which replicas without versions therefore drop:
-// frameCommand @0, the era noteSeq and noteSum @1, uint8 kind @17, the body @18.
+// A note looks like a command from an era that nobody has, so a replica that does not know notes drops it. Its byte 0
+// is frameCommand, bytes 1 to 16 are the era of noteSeq and noteSum, byte 17 is its kind, and the rest is its body.
 const (
 	noteSeq  = 1<<64 - 1
 	noteSum  = 0x68616f626f780001 // "haobox", 1
@@ -97,6 +101,7 @@ func note(kind byte, body ...byte) []byte {
 	return append(append(b, kind), body...)
 }
 
+// isNote reports whether a command is a note. b is the payload without its first byte.
 func isNote(b []byte) bool { return len(b) > noteSize && decodeEra(b) == era{noteSeq, noteSum} }
 
 // announce says which versions this member knows. Others have it before the
@@ -105,7 +110,9 @@ func (r *Replica) announce() {
 	if r.vm != nil {
 		oldest, newest := r.vm.Versions()
 		used := r.agreed.Version
-		// A node that has just booted alone must not shut out the members that it finds at work.
+		// A member that announces a used version counts as being at work, and has more say in chooseVersion. It must
+		// have a valid state for that (rankCurrent). Nor may a node that has booted alone, and has never had quorum,
+		// shut out the members that it finds at work.
 		neverAtWork := !r.current && len(r.quorate) == 0
 		if r.rank != rankCurrent || neverAtWork {
 			used = 0
@@ -215,7 +222,8 @@ func (r *Replica) chooseVersion() bool {
 	return slices.ContainsFunc(wereOutside, r.knowsVersion)
 }
 
-// refuse takes the snapshot of the others on a member that is outside. It can use only their history.
+// refuse takes the snapshot of the others on a member that is outside. Such a member cannot read their state. It only
+// needs their newest era, so that they accept its last command. decodeHistory returns at least one era.
 func (r *Replica) refuse(snapshot []byte) error {
 	_, chain, _, err := decodeHistory(snapshot)
 	if err != nil {
@@ -259,9 +267,8 @@ func (r *Replica) Compare() []byte {
 	return note(noteQuestion, binary.BigEndian.AppendUint64(nil, uint64(r.self.Node)<<32|r.asked&(1<<32-1))...)
 }
 
-// compare looks at the checksums of all members. If they differ, the state that
-// most members have counts, of several the one of the lowest member. Its lowest
-// member sends it as of this point to those that have another one.
+// compare looks at the checksums of all members. If they differ, the state that most members have counts; in a tie,
+// that of the lowest member. The lowest member with that state becomes the donor, and sends a snapshot to the others.
 func (r *Replica) compare() {
 	sums := r.compared
 	r.compared = nil

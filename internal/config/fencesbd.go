@@ -1,3 +1,7 @@
+// This file has the configuration of fence_sbd (AgentSBD). Each node has a slot on some shared disks, which the daemon
+// sbd on that node watches. The agent fences a node by writing a "poison pill" into its slot, upon which sbd resets
+// the node. sbd also needs a watchdog, in case it hangs itself.
+
 package config
 
 import (
@@ -9,7 +13,7 @@ import (
 type SBDSlot struct {
 	// Devices is empty if cluster.conf leaves them to the settings of sbd.
 	Devices []string
-	// Name is that of the slot.
+	// Name is that of the slot: the option plug, or else the name of the node.
 	Name string
 }
 
@@ -34,11 +38,12 @@ func (c *Config) SBDSlots(n *Node) (all []SBDSlot) {
 func (v *validator) fenceSBD(c *Config) {
 	for _, n := range c.Nodes {
 		for _, d := range c.devicesWith(n, AgentSBD) {
-			if c.FenceOptions(d).Verify() {
+			if c.FenceOptions(d).Verify() { // With verify, fenced asks for the status after it has fenced the node.
 				v.err(d.Elem, "verify",
 					`fence_sbd never reports "off", so the method would always fail: remove verify`)
 			}
 		}
+		// firstWatchdog is /dev/watchdog, the default of both daemons. Only one process can hold a watchdog.
 		sharesWatchdog := c.Quorumd != nil && c.Quorumd.Watchdog == firstWatchdog
 		if sharesWatchdog && c.SBDSlots(&n) != nil {
 			v.warn(n.Elem, "", "qdiskd and sbd cannot share %s: give one of them another watchdog", firstWatchdog)

@@ -1,3 +1,6 @@
+// This file validates a cluster.conf. It checks the elements against the grammar, a table of the attributes and
+// children that each may have, and collects the issues. v.contradictions then checks what the grammar cannot express.
+
 package config
 
 import (
@@ -8,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/severity"
@@ -95,6 +99,7 @@ func (i Issue) Message() string {
 type Report struct {
 	Issues []Issue
 
+	// firstFatal is what FirstFatal returns. It may be among the issues beyond MaxIssues.
 	firstFatal *Issue
 }
 
@@ -133,7 +138,7 @@ func Parse(name string, text []byte) (*xmldoc.Document, error) {
 			Text: fmt.Sprintf("the root element is <%s>, not <cluster>", clip(doc.Root.Name))}
 	}
 	if err == nil {
-		readAgents(doc) // before anybody can show a value of it
+		readAgents(doc) // The agents say which attributes are secret, which must be known before any value is shown.
 	}
 	return doc, err
 }
@@ -146,7 +151,7 @@ const MaxIssues = 1000
 // each other. It reads the whole file and stops at nothing.
 func Validate(doc *xmldoc.Document, opt Options) *Report {
 	v := check(doc, opt)
-	return &Report{v.shownIssues(), v.firstFatal()}
+	return &Report{Issues: v.shownIssues(), firstFatal: v.firstFatal()}
 }
 
 // AllIssues returns the issues that Validate finds, also those beyond MaxIssues.
@@ -169,7 +174,8 @@ func check(doc *xmldoc.Document, opt Options) *validator {
 	return v
 }
 
-// shownIssues returns the issues that are shown, with their places.
+// shownIssues returns the first MaxIssues issues, with their places. One more issue stands for the rest, and is a
+// problem if any of them is.
 func (v *validator) shownIssues() []Issue {
 	list := v.issues
 	left := len(list) - MaxIssues
@@ -186,6 +192,7 @@ func (v *validator) shownIssues() []Issue {
 	return placed(list)
 }
 
+// placed fills in the Path and Pos of each issue, and returns the list.
 func placed(list []Issue) []Issue {
 	paths := xmldoc.Paths{}
 	for i := range list {
@@ -194,12 +201,13 @@ func placed(list []Issue) []Issue {
 	return list
 }
 
+// validator is one check of a document.
 type validator struct {
 	g      *grammar
 	opt    Options
 	doc    *xmldoc.Document
 	issues []Issue
-	asked  map[resource.OCFAgent]*resource.Rule
+	asked  map[resource.OCFAgent]*resource.Rule // caches the results of opt.OCF
 }
 
 // add records a finding about e, or about its attribute attr. found is a value
@@ -240,7 +248,8 @@ func clip(s string) string { return shorten(s, 80) }
 
 // shorten cuts s after longest characters.
 func shorten(s string, longest int) string {
-	if r := []rune(s[:min(len(s), 4*longest+4)]); len(r) > longest {
+	// s may be huge, so only as many bytes are decoded as longest+1 characters can take.
+	if r := []rune(s[:min(len(s), utf8.UTFMax*(longest+1))]); len(r) > longest {
 		return string(r[:longest]) + "..."
 	}
 	return s
@@ -267,13 +276,15 @@ func lineOf(e *xmldoc.Element) lineNumber { return lineNumber(e.Pos().Line) }
 func (v *validator) addf(level severity.Level, e *xmldoc.Element, attr, format string, args ...any) {
 	v.add(level, e, attr, fmt.Sprintf(format, args...), "")
 	at := slices.IndexFunc(args, func(arg any) bool { _, is := arg.(lineNumber); return is })
-	if at >= 0 {
+	if at >= 0 { // The gist is the same text with 0 in the place of the line number.
 		v.issues[len(v.issues)-1].gist = fmt.Sprintf(format, slices.Replace(slices.Clone(args), at, at+1, 0)...)
 	}
 }
 
 // element checks one element against its definition, and what is below it.
 func (v *validator) element(e *xmldoc.Element, d *elemDef) {
+	// d.use marks a resource inside a service, which may be a reference to a shared one instead of a definition.
+	// d.open allows attributes that d does not list.
 	isRef := d.use && e.Has("ref")
 	for _, a := range e.Attrs {
 		def := d.attr(a.Name)
@@ -321,6 +332,7 @@ func attrNames(d *elemDef) string {
 	return cmp.Or(strings.Join(names, ", "), "no attribute")
 }
 
+// children checks the content of an element: its text, and which children it has how often.
 func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	var seen []string
 	for _, n := range e.Nodes {
@@ -355,6 +367,7 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 	}
 }
 
+// child returns the definition of a child of d, or nil if d allows none with that name. many says that it may repeat.
 func (v *validator) child(d *elemDef, name string) (def *elemDef, many bool) {
 	for _, c := range d.children {
 		if x := v.g.defs[c.def]; x.name == name {
@@ -372,7 +385,7 @@ func (v *validator) childNames(d *elemDef) string {
 	return cmp.Or(strings.Join(names, ", "), "no element")
 }
 
-// references checks IDs: the names of fence devices.
+// references checks that the names of the fence devices are unique, and that each device of a node names one of them.
 func (v *validator) references() {
 	ids := map[string]*xmldoc.Element{}
 	for _, e := range descend(v.doc.Root, "fencedevices", "fencedevice") {

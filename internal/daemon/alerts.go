@@ -32,7 +32,7 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// Limits of alerts, all ours.
+// These limits are our choice.
 const (
 	// alertEndLimit is how long a daemon that ends waits for alerts under way. It is well
 	// below the time that the others wait for a fenced that restarts.
@@ -53,7 +53,8 @@ type Alerts struct {
 	ctx    context.Context
 	end    context.CancelFunc
 
-	// These belong to the loop.
+	// Only the loop uses these fields. group has the alerts of this daemon on all nodes, and is nil until it is
+	// joined.
 	group     cluster.Group
 	outbox    alert.Outbox
 	stopTimer func()
@@ -99,6 +100,7 @@ func StampAlert(env platform.Env, conf *config.Config, e alert.Notification) ale
 	return e
 }
 
+// add sends a notification for one alert to the group. It enters the outboxes, this one too, when it comes back.
 func (a *Alerts) add(e alert.Notification, to config.Alert) error {
 	a.join()
 	if a.group == nil {
@@ -111,6 +113,7 @@ func (a *Alerts) add(e alert.Notification, to config.Alert) error {
 	return a.group.Send(payload)
 }
 
+// join joins the group, unless that is done or no alert is configured. After a failure, it tries again later.
 func (a *Alerts) join() {
 	if a.group != nil || !a.Configured() {
 		return
@@ -126,14 +129,16 @@ func (a *Alerts) join() {
 	a.group, a.outbox = g, alert.Outbox{Self: g.Self()}
 }
 
-// after sets the only timer.
+// after sets the only timer, and cancels the one before. One is enough: join needs it only while there is no group,
+// and the outbox is empty then, so deliver does not.
 func (a *Alerts) after(d time.Duration, f func()) {
 	a.stopTimer()
 	a.stopTimer = a.loop.After(d, f)
 }
 
+// step takes an event of the group, and begins the deliveries that it makes due.
 func (a *Alerts) step(ev cluster.Event) {
-	if _, lost := ev.(cluster.Lost); lost { // the other members have the events
+	if _, lost := ev.(cluster.Lost); lost { // The outbox is dropped, because the other members have its contents.
 		a.group, a.outbox = nil, alert.Outbox{Leaving: a.outbox.Leaving}
 		a.after(alertJoinPause, a.join)
 	}
@@ -187,6 +192,8 @@ func (a *Alerts) attempt(g cluster.Group, d alert.Delivery) {
 	_ = g.Send(payload) // if the group is gone, another member takes over
 }
 
+// close waits up to alertEndLimit for the deliveries that this node must still make. deliver ends the wait early, by
+// canceling a.ctx, as soon as none is left.
 func (a *Alerts) close() {
 	defer a.end()
 	a.loop.Post(func() {
@@ -231,6 +238,7 @@ func sendAlert(ctx context.Context, env platform.Env, to config.Alert, e alert.N
 		return fmt.Errorf("%s did not finish within %v", to.Program, phrase.Duration(to.Timeout))
 	}
 	output := strings.TrimSpace(string(out.Bytes()))
+	// Only the last line of the output goes into the error.
 	output = config.WithoutPasswords(output[strings.LastIndexByte(output, '\n')+1:])
 	return fmt.Errorf("%s exited with status %d: %.200s", to.Program, res.ExitCode, cmp.Or(output, "no output"))
 }
@@ -263,12 +271,13 @@ func callWebhook(ctx context.Context, env platform.Env, to config.Alert, id stri
 	}
 	u := to.Webhook()
 	req, err := http.NewRequestWithContext(ctx, "POST", to.URL, bytes.NewReader(body))
-	if u == nil || err != nil {
+	if u == nil || err != nil { // err is dropped, because it quotes the URL, which may be secret.
 		return errors.New("its url is not valid")
 	}
 	req.Header.Set("Content-Type", "application/json")
 	req.Header.Set("User-Agent", "haobox")
-	if password, _ := u.User.Password(); u.User != nil {
+	if u.User != nil {
+		password, _ := u.User.Password() // It may be empty.
 		req.SetBasicAuth(u.User.Username(), password)
 	}
 	if err := addHeaders(req.Header, env, to, id, body); err != nil {
@@ -313,27 +322,29 @@ var defaultPorts = map[string]string{"http": "80", "https": "443", "socks5": "10
 // roundTrip sends one request on a connection of its own, and follows no redirect. proxy may be nil. ca is only for
 // the webhook; a proxy with TLS needs a certificate that the system trusts.
 func roundTrip(req *http.Request, ca string, proxy *url.URL) (status int, err error) {
-	way := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxAlertAnswer}
-	next, trust := req.URL, transport.ClientTLS{CAFile: ca}
+	client := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxAlertAnswer}
+	// The dialer below connects to the first hop, with TLS if that needs it. Behind a proxy, net/http makes the TLS
+	// connection to the webhook itself.
+	firstHop, trust := req.URL, transport.ClientTLS{CAFile: ca}
 	if proxy != nil {
-		if way.TLSClientConfig, err = trust.Config(req.URL.Hostname()); err != nil {
+		if client.TLSClientConfig, err = trust.Config(req.URL.Hostname()); err != nil {
 			return 0, err
 		}
-		webproxy.Use(way, proxy)
-		next, trust = proxy, transport.ClientTLS{}
+		webproxy.Use(client, proxy)
+		firstHop, trust = proxy, transport.ClientTLS{}
 	}
 	scheme := "tcp:"
-	if next.Scheme == "https" {
+	if firstHop.Scheme == "https" {
 		scheme = "tls:"
 	}
-	address := net.JoinHostPort(next.Hostname(), cmp.Or(next.Port(), defaultPorts[next.Scheme]))
+	address := net.JoinHostPort(firstHop.Hostname(), cmp.Or(firstHop.Port(), defaultPorts[firstHop.Scheme]))
 	dialer, err := transport.NewDialer(scheme+address, transport.Defaults{}, trust)
 	if err != nil {
 		return 0, err
 	}
 	dial := func(context.Context, string, string) (net.Conn, error) { return dialer.Dial(req.Context()) }
-	way.DialContext, way.DialTLSContext = dial, dial
-	resp, err := way.RoundTrip(req)
+	client.DialContext, client.DialTLSContext = dial, dial
+	resp, err := client.RoundTrip(req)
 	if err != nil {
 		return 0, err
 	}

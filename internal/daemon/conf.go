@@ -27,11 +27,11 @@ import (
 	"github.com/haobox/haobox/platform/reserve"
 )
 
-// lockPath keeps a second process of a command away. Other users cannot open it.
+// lockPath returns the lock file of a command. Other users cannot open that file.
 func lockPath(name string) string { return RunDir + "/" + name + ".lock" }
 
-// Lock sees to it that a command runs once on this node. If it runs already, the
-// error is proc.ErrLocked and holder the process.
+// Lock makes sure that only one process of a command runs on this node. If another one has the lock, the error wraps
+// proc.ErrLocked, and holder is the ID of that process.
 func Lock(env platform.Env, name string) (release func(), holder int, err error) {
 	defer func() {
 		if errors.Is(err, fs.ErrPermission) {
@@ -41,6 +41,7 @@ func Lock(env platform.Env, name string) (release func(), holder int, err error)
 	if err := env.FS.MkdirAll(RunDir, 0o755); err != nil {
 		return nil, 0, fmt.Errorf("create the directory %s: %w", RunDir, err)
 	}
+	// If /run is full, this frees some reserved space for the lock file.
 	err = reserve.Use(env.FS, func() (err error) {
 		release, holder, err = proc.Lock(env.FS.Path(lockPath(name)))
 		return err
@@ -58,21 +59,21 @@ func LockHolder(env platform.Env, name string) int {
 	return pid
 }
 
-// fileID tells versions of a file apart.
+// fileID tells versions of a file apart. Daemon.seen is that of the running configuration when it was last read.
 type fileID struct {
 	size int64
 	at   time.Time
 }
 
-// Conf is the running configuration: nil only with Config.NoConfig. It is
-// read-only.
+// Conf returns the running configuration, which the caller must not change. It can be nil only in a daemon that may
+// start without one (Config.NoConfig).
 func (d *Daemon) Conf() *config.Config {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.conf
 }
 
-// OnReload is called in the loop with each new configuration.
+// OnReload has f called in the daemon's event loop with each new configuration.
 func (d *Daemon) OnReload(f func(*config.Config)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -111,6 +112,7 @@ func (d *Daemon) startWithBadFile(fileErr error) error {
 	if d.cfg.NoConfig && errors.Is(fileErr, fs.ErrNotExist) {
 		return nil
 	}
+	// Startable, unlike Valid, accepts a file whose faults only keep some services from running.
 	if file, fatal := localnode.ReadConfig(d.Env, localnode.File(d.Env), localnode.Startable); fatal == nil {
 		d.Log.Errorf("starting without the services that are misconfigured: %v", fileErr)
 		return d.useConfig(file, forAllDaemons)
@@ -142,7 +144,7 @@ func (d *Daemon) useConfig(c *config.Config, write bool) error {
 		if err != nil && !startsOnFullDisk {
 			return err
 		}
-		if err != nil { // A node whose daemons stay away is fenced.
+		if err != nil { // To refuse the start would be worse, because a node whose daemons do not run is fenced.
 			d.Log.Errorf("%v; starting anyway, but free some space in /run", err)
 			unkept = true // keepRunningLate writes the file when there is space.
 		}
@@ -157,7 +159,7 @@ func (d *Daemon) useConfig(c *config.Config, write bool) error {
 		d.markRunningSeen()
 	}
 	d.Log.Configure(c)
-	d.superviseChange()
+	d.superviseChange() // This only wakes the goroutine that watches over a pending change.
 	for _, f := range all {
 		d.Loop.Post(func() { f(c) })
 	}
@@ -210,17 +212,18 @@ func (d *Daemon) reload() error {
 // wrote. It costs one stat(2) if there is none; call it before decisions that
 // depend on the configuration.
 func (d *Daemon) Refresh() {
-	d.keepRunningLate()
-	// The daemons that must cost little at rest are those with OneProcessor, so only they take this shortcut.
+	d.keepRunningLate() // It writes the running configuration if /run was full at the start.
+	// hasSeenRunning is a cheaper form of the check below, but not every daemon can afford its risk. OneProcessor
+	// marks those that must cost little while they are idle, so only they use it.
 	if d.cfg.OneProcessor && d.hasSeenRunning() {
 		return
 	}
 	info, err := d.Env.FS.Stat(config.RunningPath)
 	d.mu.Lock()
-	same := err != nil || d.seen == fileID{info.Size(), info.ModTime()}
+	nothingNew := err != nil || d.seen == fileID{info.Size(), info.ModTime()}
 	old := d.conf
 	d.mu.Unlock()
-	if same {
+	if nothingNew {
 		return
 	}
 	c, err := localnode.ReadConfig(d.Env, config.RunningPath, localnode.Running)
@@ -239,7 +242,8 @@ func (d *Daemon) Refresh() {
 	}
 }
 
-// OpenEngine opens the engine and waits up to limit for it to run. It refuses one of another cluster.
+// OpenEngine connects to the cluster engine, such as corosync, and waits up to limit for it to run. It refuses an
+// engine that belongs to another cluster than the configuration.
 func (d *Daemon) OpenEngine(ctx context.Context, limit time.Duration) (cluster.Engine, error) {
 	e, err := d.Admit(ctx, func(ctx context.Context) (cluster.Engine, error) {
 		ctx, cancel := context.WithTimeout(ctx, limit)

@@ -17,11 +17,11 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// rivalsFile has what rgmanager's last look has found on this node, for the node's report. It is missing if that was
-// nothing.
+// rivalsFile has the rivals that rgmanager last found on this node, as JSON. It is missing if there were none.
 const rivalsFile = RunDir + "/rgmanager.rivals"
 
-// NoteRivals puts the result of a look into the node's report. What could not be found out is left out.
+// NoteRivals records the rivals of this node for its report, unless they are unchanged. It leaves out the findings
+// that only say that something could not be checked.
 func NoteRivals(files platform.FS, found []api.Finding) error {
 	found = slices.DeleteFunc(slices.Clone(found), func(x api.Finding) bool {
 		return x.Verdict == severity.Unknown
@@ -32,10 +32,11 @@ func NoteRivals(files platform.FS, found []api.Finding) error {
 	case len(found) == 0:
 		return files.Remove(rivalsFile)
 	}
-	text, _ := json.Marshal(found) // only strings
+	text, _ := json.Marshal(found) // It cannot fail, because the JSON of a Finding has only strings.
 	return files.WriteFile(rivalsFile, text, 0o600)
 }
 
+// notedRivals returns what NoteRivals has recorded. A file that is missing or damaged counts as empty.
 func notedRivals(files platform.FS) (found []api.Finding) {
 	if text, err := files.ReadFile(rivalsFile); err != nil || json.Unmarshal(text, &found) != nil {
 		return nil

@@ -4,6 +4,10 @@
 // without a new leader leaves it in the state ERROR, where nothing restarts KSYS. The monitor avoids that.
 //
 // Each call is a new process, which keeps its state in CounterFile. The methods end a call by returning an *exitError.
+//
+// KSYS is the daemon of IBM VM Recovery Manager, and PowerHA the cluster manager that keeps it available. RSCT is
+// IBM's cluster infrastructure, which elects one node as its group leader. The "budget" is the time that one call may
+// take; m.limit cuts the limit of a command down to what is left of it.
 
 package ksys
 
@@ -40,11 +44,12 @@ type monitor struct {
 	state, saved Counter
 }
 
-// Longrun is longrunmonksys, the long-running monitor. It deletes the flag file of the start, and fails when this node
-// is not the group leader or the daemon is not active. hang.go handles a daemon that does not answer, and restart.go
-// one that fails repeatedly.
+// Longrun is longrunmonksys, the long-running monitor. It deletes the flag file, through which the start script tells
+// the startup monitor about a start. It fails when this node is not the group leader or the daemon is not active.
+// hang.go handles a daemon that does not answer, and restart.go one that fails repeatedly.
 func (s *Script) Longrun(ctx context.Context) int { return s.run(ctx, (&monitor{Script: s}).check) }
 
+// check asks for the daemon's state and the group leader, and repeats that a few times while either is unknown.
 func (m *monitor) check(ctx context.Context) error {
 	m.budget = LongrunBudget - longrunMargin
 	if by, busy := m.restarting(); busy {
@@ -63,10 +68,12 @@ func (m *monitor) check(ctx context.Context) error {
 
 	for tries := 0; ; tries++ {
 		d := m.Commands.Daemon(ctx, m.limit(QueryLimit))
-		m.leader = m.Commands.Leader(ctx, m.limit(2*QueryLimit)/2, m.Self) // It runs two commands.
+		// Leader runs two commands, so each gets half of the time.
+		m.leader = m.Commands.Leader(ctx, m.limit(2*QueryLimit)/2, m.Self)
 		m.linePrefix = func() string {
 			return fmt.Sprintf("node=%s leader=%s vmr=%s", m.Node(), m.leader, d.State)
 		}
+		// Unknown counts calls in a row, so the tries of this call add at most one to the saved count.
 		m.state.Unknown = 0
 		if m.leader.Where == LeaderUnknown || d.State == DaemonUnknown {
 			m.state.Unknown = m.saved.Unknown + 1
@@ -113,7 +120,8 @@ func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 	return m.finish(LongrunUnknown, "FAIL", "")
 }
 
-// finish ends a call of the monitor. A success like the one before is logged once an hour.
+// finish ends a call of the monitor with an exit status, and saves the state. verdict is "OK", "WARN" or "FAIL", and
+// begins the line in the log. A success like the one before is logged once an hour.
 func (m *monitor) finish(code int, verdict, detail string) error {
 	now := m.now()
 	since := now.Sub(time.Unix(m.state.Logged, 0))
@@ -125,6 +133,8 @@ func (m *monitor) finish(code int, verdict, detail string) error {
 	}
 	switch verdict {
 	case "OK":
+		// Starts counts how often the monitor itself has started the daemon since the last good check. A check that
+		// follows the last one too soon, such as a call by hand, does not add to the good ones.
 		m.state.Starts = 0
 		if m.state.Good < stableChecks && !tooSoon(now, m.state.GoodAt) {
 			m.state.Good++

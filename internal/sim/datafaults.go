@@ -14,18 +14,23 @@ import (
 // the database on one host, and a role is the service that promotes one replica. The "pair" is rgmanager's saved
 // record of the primary and its synchronous standby. A synchronous database has data; the others are OCF resources
 // with a promotion score.
+//
+// The times and odds of the faults are our choice. w.chance takes a percentage, and w.soon does something at a random
+// time within a duration, unless the phase of faults is over by then. The waitsFor of a primary is its synchronous
+// standby, or nil.
 
-// roleFaultShare of a hundred faults are roleFaults, if the configuration has anything to promote.
+// roleFaultShare is the percentage of all faults that are roleFaults, if the configuration has anything to promote.
 const roleFaultShare = 40
 
-// roleFaults are the faults that replicated data must survive. Result.Counts has them by name. Each gets any
-// replica, and the one that is promoted, if there is one.
+// roleFaults are the faults that replicated data must survive. Result.Counts has them by name. Each gets a random
+// replica r, and the one that is promoted. If none is promoted, primary is a random replica too.
 var roleFaults = []struct {
 	name string
 	do   func(r, primary *replica)
 }{
 	{"stalled link", func(r, _ *replica) { r.stall() }},
 	{"stall and death", stallAndDie},
+	// With ambush, the link of the next synchronous standby stalls just as that is chosen, and its primary dies.
 	{"stall at catching up", func(r, _ *replica) { r.db.ambush = true; r.stall() }},
 	{"stall, lag and death", stallLagAndDie},
 	{"death and return of a standby", dieInTurn},
@@ -48,16 +53,16 @@ var roleFaults = []struct {
 
 // roleFault makes one of roleFaults happen.
 func (w *world) roleFault() {
-	d := w.databases[w.rng.IntN(len(w.databases))]
-	r := d.replicas[w.rng.IntN(len(d.replicas))]
+	d := pick(w, w.databases)
+	r := pick(w, d.replicas)
 	primary := r
 	if i := slices.IndexFunc(d.replicas, func(r *replica) bool { return r.promoted }); i >= 0 {
 		primary = d.replicas[i]
 	}
-	if primary.waitsFor != nil && w.chance(50) {
+	if primary.waitsFor != nil && w.chance(50) { // Aim at the synchronous standby more often than at the others.
 		r = primary.waitsFor
 	}
-	f := roleFaults[w.rng.IntN(len(roleFaults))]
+	f := pick(w, roleFaults)
 	if w.fences != nil {
 		w.fences.lastFaultAt = max(w.fences.lastFaultAt, w.elapsed())
 	}
@@ -70,8 +75,9 @@ func (w *world) roleFault() {
 func (r *replica) stall() {
 	w := r.h.w
 	w.replicateData()
-	d := w.upTo([]time.Duration{3 * time.Second, 30 * time.Second}[w.rng.IntN(2)])
+	d := w.upTo(pick(w, []time.Duration{3 * time.Second, 30 * time.Second}))
 	r.h.note("%s receives no data of %s for %v", r.h.name, r.db.clone, d.Round(time.Millisecond))
+	// Until noticedAt, the primary still lists r as a follower.
 	r.stalledUntil, r.noticedAt = w.sim.Now()+w.noteFaultDuration(d), w.sim.Now()+w.upTo(time.Second)
 	if w.chance(30) {
 		w.soon(d+time.Second, r.stall)
@@ -93,7 +99,7 @@ func stallLagAndDie(r, primary *replica) {
 	stallAndDie(r, primary)
 }
 
-// dieInTurn lets a standby come back at once, and the primary die about then.
+// dieInTurn lets the host of r die and boot again at once, and the primary die at about the time of that boot.
 func dieInTurn(r, primary *replica) {
 	w := r.h.w
 	r.h.dies()
@@ -101,7 +107,7 @@ func dieInTurn(r, primary *replica) {
 	if w.chance(20) {
 		primary.h.failDisk()
 	}
-	w.soon([]time.Duration{3 * time.Second, 15 * time.Second}[w.rng.IntN(2)], primary.h.dies)
+	w.soon(pick(w, []time.Duration{3 * time.Second, 15 * time.Second}), primary.h.dies)
 }
 
 // dieUnheard tests that an outdated standby is not promoted:
@@ -110,7 +116,7 @@ func dieInTurn(r, primary *replica) {
 //  3. The primary is logged off, and the standby boots first.
 func dieUnheard(r, primary *replica) {
 	w := r.h.w
-	if primary.waitsFor == nil || !r.h.watched {
+	if primary.waitsFor == nil || !r.h.watched { // watched says that z/VM reports the failures of the host.
 		return
 	}
 	standby := primary.waitsFor.h
@@ -146,7 +152,8 @@ func failDiskAndLosePower(r, primary *replica) {
 			h.failDisk()
 		}
 	}
-	[]func(){r.stall, primary.h.dies, func() { switchOver(r, primary) }}[w.rng.IntN(3)]()
+	changePair := pick(w, []func(){r.stall, primary.h.dies, func() { switchOver(r, primary) }})
+	changePair()
 	w.soon(10*time.Second, w.losePower)
 }
 
@@ -159,11 +166,11 @@ func switchOver(r, primary *replica) {
 	}
 	w.sendRequest(w.anyHost(), state.Relocate{Service: role.name, Node: r.h.id})
 	if w.chance(50) {
-		w.soon(3*time.Second, []func(){r.stall, r.h.dies, primary.h.dies, w.split}[w.rng.IntN(4)])
+		w.soon(3*time.Second, pick(w, []func(){r.stall, r.h.dies, primary.h.dies, w.split}))
 	}
 }
 
-// newScore lets an OCF agent change its mind.
+// newScore has the OCF agent of a running replica set another promotion score.
 func newScore(r, _ *replica) {
 	p := r.h.rgmanager
 	if p == nil || r.db.synchronous() {
@@ -180,6 +187,8 @@ func newScore(r, _ *replica) {
 func (w *world) nameFirstPrimaries() {
 	again := false
 	for _, d := range w.databases {
+		// A replica is stranded if it needs a rebuild after a split. misled says that a fault has damaged the data of
+		// a replica, or rgmanager's record of them.
 		stranded := slices.ContainsFunc(d.replicas, (*replica).stranded)
 		needsPerson := !d.everPromoted || d.misled || stranded || !w.faultsOver
 		if d.synchronous() && needsPerson {
@@ -189,7 +198,7 @@ func (w *world) nameFirstPrimaries() {
 			d.attend()
 			continue
 		}
-		r := d.replicas[w.rng.IntN(len(d.replicas))]
+		r := pick(w, d.replicas)
 		role := w.roleOn(r.h, d.clone)
 		if role == nil || !role.autostart {
 			continue
@@ -232,7 +241,8 @@ func (w *world) mayPromote(st *executor.Status, s *service, id cluster.NodeID) b
 // hasScore reports whether the rgmanager of the replica's host runs, and knows a promotion score for it.
 func (r *replica) hasScore() bool { return r.h.rgmanager != nil && hasScore(r.h.rgmanager.Core(), r) }
 
-// checkData checks that a primary commits again, and has a standby if there is one.
+// checkData checks each synchronous database after the faults. Its primary must commit again. If other replicas are
+// running, they must all stream from it, and one must be its synchronous standby.
 func (ck *checker) checkData(st *executor.Status) {
 	ck.w.replicateData()
 	for _, d := range ck.w.databases {

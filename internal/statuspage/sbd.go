@@ -6,10 +6,11 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// KindUnguarded is the problem of a node that a poison pill might not end.
+// KindUnguarded is the problem of a node that fence_sbd cannot be relied on to fence. That agent writes a "poison
+// pill" to a shared disk, which has an effect only if the daemon sbd on the node reads it and resets the node.
 const KindUnguarded api.ProblemKind = "sbd-not-in-force"
 
-// Unguarded returns that problem.
+// Unguarded returns the problem of KindUnguarded for a node. why says what is wrong with its sbd.
 func Unguarded(node, why string) api.Problem {
 	return api.Problem{
 		Level: api.LevelBad, Kind: KindUnguarded, Object: node,
@@ -19,7 +20,7 @@ func Unguarded(node, why string) api.Problem {
 	}
 }
 
-// reported says whether a node has found a problem of that kind with itself.
+// reported says whether the reports that the nodes make about themselves have a problem of the given kind for a node.
 func (f Facts) reported(kind api.ProblemKind, node string) bool {
 	is := func(x api.Problem) bool { return x.Kind == kind && x.Object == node }
 	return slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return slices.ContainsFunc(r.Problems, is) })

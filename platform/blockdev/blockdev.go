@@ -35,8 +35,8 @@ var (
 type Options struct {
 	// Write opens for writing too; without it WriteAt fails.
 	Write bool
-	// File allows a regular file with sectors of that many bytes, for tests
-	// and images. O_DIRECT is left out where the file system does not have it.
+	// File is a sector size in bytes. Unless it is 0, the path may also be a regular file, which then has sectors of
+	// that size. This is for tests and images. O_DIRECT is left out where the file system does not have it.
 	File int
 }
 
@@ -59,7 +59,7 @@ func Open(path string, o Options) (*Device, error) {
 	// Check the type first. Opening another kind of file may block (a FIFO) or have an effect (a tape, a watchdog).
 	st, err := os.Stat(path)
 	if err != nil {
-		return nil, fmt.Errorf("open %s: %w", path, errors.Unwrap(err))
+		return nil, fmt.Errorf("open %s: %w", path, errors.Unwrap(err)) // err itself would repeat the path.
 	}
 	if _, block := number(st); !block && !o.allowsAsFile(st) {
 		return nil, fmt.Errorf("open %s: %w", path, ErrNotBlock)
@@ -69,7 +69,7 @@ func Open(path string, o Options) (*Device, error) {
 		flags = unix.O_RDWR
 	}
 	f, err := os.OpenFile(path, flags|unix.O_SYNC|unix.O_DIRECT|unix.O_CLOEXEC, 0)
-	if errors.Is(err, unix.EINVAL) { // a file system without O_DIRECT: no device
+	if errors.Is(err, unix.EINVAL) { // O_DIRECT is not supported, so this is a file and not a block device.
 		if o.File == 0 {
 			return nil, fmt.Errorf("open %s: %w", path, ErrNotBlock)
 		}
@@ -86,7 +86,8 @@ func Open(path string, o Options) (*Device, error) {
 	return d, nil
 }
 
-// measure finds out the sizes.
+// measure sets the sector size and the size of the device. It checks the type again, because the path may have been
+// replaced since Open checked it.
 func (d *Device) measure(o Options) error {
 	st, err := d.f.Stat()
 	if err != nil {
@@ -106,7 +107,8 @@ func (d *Device) measure(o Options) error {
 		return fmt.Errorf("get its sector size: %w", err)
 	}
 	d.sector = int(sector)
-	// Opening a read-only device for writing may succeed.
+	// Opening a read-only device for writing may succeed. This check only reports that early, so its own failure is
+	// ignored: the first write would fail anyway.
 	ro, err := unix.IoctlGetUint32(int(d.f.Fd()), unix.BLKROGET)
 	readOnly := err == nil && ro != 0
 	if o.Write && readOnly {
@@ -124,10 +126,10 @@ func (d *Device) SectorSize() int { return d.sector }
 // Size is the device's size in bytes.
 func (d *Device) Size() int64 { return d.size }
 
-// ReadAt reads len(b) bytes at an offset: whole sectors. io.ErrUnexpectedEOF:
-// the device ends before.
+// ReadAt reads len(b) bytes at an offset. Both must be multiples of the sector size. If the device ends before b is
+// full, the error wraps io.ErrUnexpectedEOF.
 func (d *Device) ReadAt(b []byte, offset int64) error {
-	err := d.io(len(b), offset, func(buf []byte) error {
+	err := d.withAlignedBuffer(len(b), offset, func(buf []byte) error {
 		err := d.transfer(unix.Pread, buf, offset, io.ErrUnexpectedEOF)
 		if err == nil {
 			copy(b, buf)
@@ -140,10 +142,10 @@ func (d *Device) ReadAt(b []byte, offset int64) error {
 	return nil
 }
 
-// WriteAt writes b at an offset: whole sectors. When it returns without error
-// the device says that it has them.
+// WriteAt writes b at an offset. Both the length and the offset must be multiples of the sector size. If it returns
+// nil, the device has acknowledged the data.
 func (d *Device) WriteAt(b []byte, offset int64) error {
-	err := d.io(len(b), offset, func(buf []byte) error {
+	err := d.withAlignedBuffer(len(b), offset, func(buf []byte) error {
 		copy(buf, b)
 		return d.transfer(unix.Pwrite, buf, offset, io.ErrShortWrite)
 	})
@@ -153,7 +155,7 @@ func (d *Device) WriteAt(b []byte, offset int64) error {
 	return nil
 }
 
-// transfer repeats a system call until all of buf is done. It returns short if a call does nothing.
+// transfer repeats a system call until all of buf is done. It returns the error short if a call transfers no bytes.
 func (d *Device) transfer(call func(int, []byte, int64) (int, error), buf []byte, offset int64, short error) error {
 	for done := 0; done < len(buf); {
 		n, err := call(int(d.f.Fd()), buf[done:], offset+int64(done))
@@ -172,8 +174,9 @@ func (d *Device) transfer(call func(int, []byte, int64) (int, error), buf []byte
 	return nil
 }
 
-// io calls f with an aligned buffer.
-func (d *Device) io(n int, offset int64, f func([]byte) error) error {
+// withAlignedBuffer checks that n and offset are whole sectors, and calls f with a buffer of n bytes that is aligned
+// as O_DIRECT requires. It holds d.mu meanwhile.
+func (d *Device) withAlignedBuffer(n int, offset int64, f func([]byte) error) error {
 	wholeSectors := offset%int64(d.sector) == 0 && n%d.sector == 0
 	if offset < 0 || !wholeSectors {
 		return ErrAlign
@@ -185,13 +188,13 @@ func (d *Device) io(n int, offset int64, f func([]byte) error) error {
 		if err != nil {
 			return fmt.Errorf("get an aligned buffer of %d bytes: %w", n, err)
 		}
-		d.free()
+		d.freeBuffer()
 		d.buf = buf
 	}
 	return f(d.buf[:n])
 }
 
-func (d *Device) free() {
+func (d *Device) freeBuffer() {
 	if d.buf != nil {
 		_ = unix.Munmap(d.buf)
 		d.buf = nil
@@ -202,7 +205,7 @@ func (d *Device) free() {
 func (d *Device) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.free()
+	d.freeBuffer()
 	return d.f.Close()
 }
 
@@ -220,7 +223,7 @@ type Limited struct {
 	d         Storage
 	limit     time.Duration
 	mu        sync.Mutex
-	stuckCall chan error // of the call that stays behind
+	stuckCall chan error // It gets the result of the call that has timed out, and is nil if there is none.
 }
 
 // Limit wraps a device. The caller closes the device itself, in the background

@@ -59,10 +59,10 @@ type Info struct {
 	Number Number
 	// Name is the kernel's: "sda1".
 	Name string
-	// Paths in /dev, nodes and symlinks, in the order of the walk.
+	// Paths are its device files and their symlinks in /dev. Those in a folder come before those in its subfolders.
 	Paths []string
-	// Holders is how many devices stand on this one or, for a partition, on
-	// its disk.
+	// Holders is how many devices, such as those of LVM or multipath, are built on this one. For a partition, it is at
+	// least the number for its disk.
 	Holders int
 	RAID    RAID
 }
@@ -79,13 +79,12 @@ type Roots struct {
 	Number func(path string) (Number, bool)
 }
 
-// SystemRoots returns the system's directories below a root, as platform.FS gives
-// it with Path("/").
+// SystemRoots returns /sys, /dev and /proc. path maps each to its real place, as the method Path of platform.FS does.
 func SystemRoots(path func(string) string) Roots {
 	return Roots{Sys: path("/sys"), Dev: path("/dev"), Proc: path("/proc")}
 }
 
-// maxDepth bounds the walks, ours: sysfs and devfs have four levels.
+// maxDepth bounds the walks of /sys and /dev. Our choice: the devices are at most four levels down.
 const maxDepth = 8
 
 // Scan lists the block devices in the order of sysfs. What cannot be read is
@@ -99,9 +98,9 @@ func Scan(r Roots) ([]Info, error) {
 	}
 	s := scanner{roots: r, index: map[Number]int{}}
 	for _, e := range entries {
-		// These are symlinks into /sys/devices; below no more are followed.
+		// These entries are symlinks into /sys/devices. The walk below them follows no further symlinks.
 		if dir, err := filepath.EvalSymlinks(filepath.Join(block, e.Name())); err == nil {
-			s.sysfs(dir, e.Name(), 0, 0)
+			s.addDevices(dir, e.Name(), 0, 0)
 		}
 	}
 	if r.Number == nil {
@@ -110,26 +109,28 @@ func Scan(r Roots) ([]Info, error) {
 			return n, err == nil
 		}
 	}
-	s.dev(r.Dev, 0)
-	s.md()
+	s.addPaths(r.Dev, 0)
+	s.markRAID()
 	return s.all, nil
 }
 
+// scanner is one call of Scan.
 type scanner struct {
 	roots Roots
 	all   []Info
-	index map[Number]int
+	index map[Number]int // the position of each device in all
 }
 
-// sysfs notes the device whose folder this is, and those below.
-func (s *scanner) sysfs(dir, name string, holders, depth int) {
+// addDevices adds the device of a folder in sysfs, if it has one, and those of its subfolders, which are its
+// partitions. holders is the count for the device above, or 0.
+func (s *scanner) addDevices(dir, name string, holders, depth int) {
 	entries, err := os.ReadDir(dir)
 	if err != nil || depth > maxDepth {
 		return
 	}
 	if n, ok := parseNumber(readLine(filepath.Join(dir, "dev"))); ok {
-		// On a partition of a disk that is held nothing may be done either.
-		holders = max(holders, count(filepath.Join(dir, "holders")))
+		// If a disk is in use, its partitions must not be used either.
+		holders = max(holders, countEntries(filepath.Join(dir, "holders")))
 		if _, seen := s.index[n]; !seen {
 			s.index[n] = len(s.all)
 			s.all = append(s.all, Info{Number: n, Name: name, Holders: holders})
@@ -137,14 +138,14 @@ func (s *scanner) sysfs(dir, name string, holders, depth int) {
 	}
 	for _, e := range entries {
 		if e.IsDir() {
-			s.sysfs(filepath.Join(dir, e.Name()), e.Name(), holders, depth+1)
+			s.addDevices(filepath.Join(dir, e.Name()), e.Name(), holders, depth+1)
 		}
 	}
 }
 
-// dev attaches the paths of /dev: a folder's files before its subfolders, so that
-// the kernel's own name comes before those in /dev/disk.
-func (s *scanner) dev(dir string, depth int) {
+// addPaths gives the devices their paths in a folder of /dev. It takes the files before the subfolders, so that the
+// kernel's own name comes before those in /dev/disk.
+func (s *scanner) addPaths(dir string, depth int) {
 	entries, err := os.ReadDir(dir)
 	if err != nil || depth > maxDepth {
 		return
@@ -162,15 +163,15 @@ func (s *scanner) dev(dir string, depth int) {
 	}
 	for _, e := range entries {
 		if e.IsDir() && !strings.HasPrefix(e.Name(), ".") {
-			s.dev(filepath.Join(dir, e.Name()), depth+1)
+			s.addPaths(filepath.Join(dir, e.Name()), depth+1)
 		}
 	}
 }
 
-// md marks arrays and their members by /proc/mdstat:
+// markRAID marks the active arrays and their members. /proc/mdstat has a line like this for each array:
 //
 //	md0 : active raid1 sdb1[1] sda1[0](F)
-func (s *scanner) md() {
+func (s *scanner) markRAID() {
 	text, err := os.ReadFile(filepath.Join(s.roots.Proc, "mdstat"))
 	if err != nil {
 		return
@@ -204,7 +205,7 @@ func readLine(path string) string {
 	return strings.TrimSpace(string(b))
 }
 
-func count(dir string) int {
+func countEntries(dir string) int {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return 0

@@ -14,13 +14,13 @@ import (
 // RootVariable relocates / for tests and for several nodes on one machine.
 const RootVariable = "HAOBOX_ROOT"
 
-// RunVariable relocates /run (and /var/run), which it takes out of the root.
+// RunVariable names a folder that takes the place of /run and /var/run, whatever RootVariable says.
 const RunVariable = "HAOBOX_RUN"
 
 // Settle makes this process independent of its caller's umask and PATH. Call it first.
 func Settle() {
 	proc.SetUmask()
-	if os.Getenv(RootVariable) == "" { // The machine's programs are not those of a relocated node.
+	if os.Getenv(RootVariable) == "" { // A relocated node keeps its PATH, so that it does not run the machine's tools.
 		proc.CompletePath()
 	}
 }
@@ -28,6 +28,7 @@ func Settle() {
 // Env returns the surroundings of this process. Nothing is opened or
 // connected before it is used. Call it once.
 func Env() platform.Env {
+	// Go ends a process that writes to a broken pipe on descriptor 1 or 2. With a duplicate, the write only fails.
 	stderr := reopenStream(os.Stderr, 2)
 	return platform.Env{
 		Stdin:    os.Stdin,
@@ -43,8 +44,7 @@ func Env() platform.Env {
 	}
 }
 
-// End ends the log of Env: lines that it has not taken yet are handed over,
-// within a short limit.
+// End closes the log of Env. It waits for a short time until syslog has taken the lines that are still queued.
 func End(env platform.Env) {
 	if h, is := env.Log.Handler().(*syslog.Handler); is {
 		h.Close()

@@ -1,3 +1,10 @@
+// This file uses github.com/moby/ipvs where it can, and sends its own netlink messages for two things. The library has
+// no commands for the sync daemons, and it reads the weight of every real server as 0 on a big-endian machine.
+//
+// The kernel calls a virtual server a "service", and a real server a "destination". The sync daemons are kernel
+// threads that copy the connections to other nodes. Their "state" is their role: the master sends, and the backup
+// receives.
+
 package ipvs
 
 import (
@@ -66,7 +73,7 @@ var silence = sync.OnceFunc(func() { logrus.SetOutput(io.Discard) })
 // Table is IPVS in the network namespace of the caller. It belongs to one goroutine.
 type Table struct {
 	handle *moby.Handle
-	family int
+	family int // the number that generic netlink has given to IPVS
 }
 
 // Open connects to IPVS. The module ip_vs must be loaded.
@@ -149,7 +156,7 @@ func (t *Table) Set(v platform.VirtualServer) error {
 	if errors.Is(err, unix.EEXIST) {
 		err = t.handle.UpdateService(service(v))
 	}
-	if errors.Is(err, unix.ENOENT) {
+	if errors.Is(err, unix.ENOENT) { // This is how the kernel reports an unknown scheduler.
 		return fmt.Errorf("set up the virtual server %v: the kernel has no scheduler %q", v.At, v.Scheduler)
 	}
 	if err != nil {
@@ -217,6 +224,7 @@ func (t *Table) Sync(s platform.ConnectionSync) error {
 		if running[state] == s {
 			continue
 		}
+		// A stop needs only the state. The start below adds its settings to the same attribute.
 		daemon := nl.NewRtAttr(attrDaemon|unix.NLA_F_NESTED, nil)
 		daemon.AddRtAttr(daemonState, nl.Uint32Attr(state))
 		if running[state].Interface != "" {
@@ -236,8 +244,9 @@ func (t *Table) Sync(s platform.ConnectionSync) error {
 	return nil
 }
 
-// stopDaemon stops a sync daemon. Linux 6.1 does not answer if that has only just been started, although it stops it.
-// The kernel has done its work when the request is sent, so the wait can be short, and the list tells the result.
+// stopDaemon stops a sync daemon. If the daemon has only just been started, Linux 6.1 stops it but sends no answer.
+// The request therefore gets a socket of its own with a short timeout, after which the list of daemons tells the
+// result. The short wait is enough, because the kernel has done its work by the time the request has been sent.
 func (t *Table) stopDaemon(state uint32, daemon *nl.RtAttr) error {
 	socket, err := nl.Subscribe(unix.NETLINK_GENERIC)
 	if err != nil {
@@ -280,7 +289,7 @@ func (t *Table) daemons() (map[uint32]platform.ConnectionSync, error) {
 
 func (t *Table) newRequest(command uint8, flags int, attr *nl.RtAttr) *nl.NetlinkRequest {
 	req := nl.NewNetlinkRequest(t.family, flags)
-	req.AddRawData([]byte{command, familyVersion, 0, 0})
+	req.AddRawData([]byte{command, familyVersion, 0, 0}) // The header of generic netlink has two reserved bytes.
 	if attr != nil {
 		req.AddRawData(attr.Serialize())
 	}
@@ -304,12 +313,14 @@ func decodeFields(answer []byte, least map[uint16]int) (fields, error) {
 	const header = unix.GENL_HDRLEN + unix.SizeofNlAttr
 	f := fields{}
 	for rest := answer[min(header, len(answer)):]; len(rest) >= unix.SizeofNlAttr; {
+		// An attribute has two bytes of size, two of type, and its value. It is padded to a multiple of NLA_ALIGNTO.
 		size := int(binary.NativeEndian.Uint16(rest))
 		if size < unix.SizeofNlAttr || size > len(rest) {
 			return nil, ErrMalformed
 		}
 		f[binary.NativeEndian.Uint16(rest[2:])] = rest[unix.SizeofNlAttr:size]
-		rest = rest[min((size+unix.NLA_ALIGNTO-1)&^(unix.NLA_ALIGNTO-1), len(rest)):]
+		padded := (size + unix.NLA_ALIGNTO - 1) &^ (unix.NLA_ALIGNTO - 1)
+		rest = rest[min(padded, len(rest)):]
 	}
 	for field, size := range least {
 		if len(f[field]) < size {
@@ -319,6 +330,7 @@ func decodeFields(answer []byte, least map[uint16]int) (fields, error) {
 	return f, nil
 }
 
+// decodeServer reads one real server. Its address always takes 16 bytes, of which IPv4 uses the first four.
 func decodeServer(answer []byte) (platform.RealServer, error) {
 	f, err := decodeFields(answer, map[uint16]int{
 		destAddress: 16, destPort: 2, destMethod: 4, destWeight: 4, destActive: 4, destInactive: 4, destFamily: 2,

@@ -10,7 +10,7 @@ import (
 // enough for a busy or emulated machine, and only a failing test ever uses it up.
 const Patience = time.Minute
 
-// minPause and maxPause bound the time between two looks at what a test waits for.
+// minPause and maxPause bound the time between two looks. A look is one check of the condition that a test waits for.
 const minPause, maxPause = 20 * time.Millisecond, 250 * time.Millisecond
 
 // Within calls done until it returns true, and reports whether that happened within the limit.
@@ -29,8 +29,9 @@ func Within(limit time.Duration, done func() bool) bool {
 	}
 }
 
-// pause returns the time until the next look. A look that starts a command would otherwise take a third of a
-// processor from what the test waits for. So costly looks become rare, but a wait gets at most a fifth longer.
+// pause returns the time until the next look. It is twenty times as long as the last look took, so that looks which
+// start a command leave the processor to what the test waits for. But it is at most a fifth of the time waited so far,
+// so that it does not make the test much slower.
 func pause(waited, lastLook time.Duration) time.Duration {
 	return max(minPause, min(waited/5, 20*lastLook, maxPause))
 }
@@ -50,7 +51,7 @@ func Eventually(t testing.TB, what string, look func() error) {
 func TimedOut(t testing.TB, format string, args ...any) {
 	t.Helper()
 	if !t.Failed() {
-		t.Attr("failure", "timeout")
+		t.Attr("failure", "timeout") // tools/testgate finds this in the output of the test.
 	}
 	t.Fatalf("timed out: %s", fmt.Sprintf(format, args...))
 }

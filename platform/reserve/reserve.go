@@ -27,11 +27,12 @@ func file(files platform.FS, n int) string { return filepath.Join(files.Path(Fol
 
 // Create makes the reserve, as far as there is room. The folder above it must exist.
 func Create(files platform.FS) {
-	_ = os.Mkdir(files.Path(Folder), 0o700) // it may be there, and all works without it
+	_ = os.Mkdir(files.Path(Folder), 0o700) // The folder may exist already, and the daemons can run without it.
 	refill(files)
 }
 
-// refill replaces the files that were given up. They go from the last to the first, and come back in the other order.
+// refill replaces the files that were given up, until one cannot be written. Use gives up the last file first, and
+// refill makes it last, so the reserve is complete if that file exists.
 func refill(files platform.FS) {
 	if _, err := os.Lstat(file(files, fileCount-1)); !errors.Is(err, fs.ErrNotExist) {
 		return

@@ -16,9 +16,9 @@ import (
 // Listener accepts connections at an endpoint.
 type Listener struct {
 	net.Listener
-	// Endpoint is where, with the port that it really has.
+	// Endpoint is where it listens. If the system has chosen the port, Endpoint has that port.
 	Endpoint Endpoint
-	// base is the TCP or unix listener, below any TLS; nil for other transports.
+	// base is the TCP or unix listener below any TLS, whose socket Backlog needs. It is nil for other transports.
 	base net.Listener
 }
 
@@ -46,12 +46,12 @@ func Listen(ctx context.Context, e Endpoint, config *tls.Config) (*Listener, err
 		if e.Scheme == TLS {
 			out.Listener = tls.NewListener(out.Listener, config)
 		}
-	case IUCV:
+	case IUCV: // IUCV connects the guests of one z/VM system.
 		out.Listener, err = iucv.Listen(e.Program)
 	case VSock:
 		out.Listener, err = ListenVSock(e.Port)
 		if err == nil {
-			out.Endpoint.Port, _ = VSockPort(out.Listener)
+			out.Endpoint.Port, _ = VSockPort(out.Listener) // It fails only for a listener of another kind.
 		}
 	case Unix:
 		out.Listener, err = listenUnix(ctx, e.Host)
@@ -86,6 +86,7 @@ func listenUnix(ctx context.Context, path string) (net.Listener, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A name that begins with "@" is in the abstract namespace of Linux, and has no file.
 	if err := os.Chmod(path, 0o600); err != nil && path[0] != '@' {
 		l.Close()
 		return nil, err

@@ -29,7 +29,8 @@ const (
 	withoutStartPage = "200-399,401-405"
 )
 
-// proposal is a check that has passed. The zero value is none.
+// proposal is a check that has passed. The zero value is none. url has no host, as in "tcp://:80", which in
+// cluster.conf means the service's own address. status has the accepted HTTP statuses, and is "" for the default.
 type proposal struct{ url, status, ca string }
 
 // options returns the proposal as options of "haobox service set".
@@ -61,7 +62,9 @@ func (p proposal) rank() int {
 // tryPort returns the best check that a port passes. A web server that answers with an error gets none, because a TCP
 // check would hide that. Certificates are ignored: few are made out to an address.
 func tryPort(ctx context.Context, host string, port uint16) proposal {
-	number, rejected := strconv.Itoa(int(port)), false
+	number := strconv.Itoa(int(port))
+	rejected := false
+	// ask tries a proposal from this machine, so it has to put the host into the URL.
 	ask := func(p proposal) healthcheck.Result {
 		url := strings.Replace(p.url, ":"+number, net.JoinHostPort(host, number), 1)
 		return prober.Ask(ctx, resource.HealthCheck{URL: url, Status: p.status, CA: p.ca, Timeout: tryLimit})
@@ -91,7 +94,8 @@ func tryPort(ctx context.Context, host string, port uint16) proposal {
 	return tcp
 }
 
-// bestCheck tries all ports of a service at once. If this machine reaches none, it takes the page that the owner sees.
+// bestCheck tries all ports of a service at once. If none passes from this machine, it takes the page that the
+// service's own node has seen it serve, if there is one. h.Ports must not be empty.
 func bestCheck(ctx context.Context, host string, h api.ServiceHealth) proposal {
 	all := make([]proposal, len(h.Ports))
 	var tries sync.WaitGroup
@@ -121,12 +125,14 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 	if s == nil || !s.Up() {
 		return out, nil
 	}
-	if !s.Application {
+	if !s.Application { // It has only resources whose agents prove that they work, such as addresses and storage.
 		return out, nil
 	}
 	if s.Health.Check != "" || len(s.Health.Ports) == 0 {
 		return out, nil
 	}
+	// The ports are tried at the first address of the service, or else on its node. OwnerName lists all nodes of a
+	// clone, and the first one is taken.
 	host, _, _ := strings.Cut(s.OwnerName, ",")
 	top := resource.Load(resource.Builtin().Clone(), doc.Root).ByID(s.Name)
 	if top != nil && len(top.Addresses()) > 0 {
@@ -134,16 +140,17 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 	}
 	p := bestCheck(ctx, host, s.Health)
 	settings := []Setting{{"health", p.url}, {"health-status", p.status}, {"health-ca", p.ca}}
-	spec, err := parseSpec(settings) // It refuses an empty URL.
-	if err == nil {                  // The preflight tries it where it would run.
+	spec, err := parseSpec(settings) // It refuses an empty URL, so it fails if no check was found.
+	if err == nil {
+		// A dry run of the change tries the check on the node where it would run.
 		_, err = o.change(ctx, spec, checkOnly, (&revision{spec: spec, service: s}).edit)
 	}
 	o.Progress(fmt.Sprintf("%s listens on port %s. It has no health check, so it is not recovered if it hangs.",
-		in.Service, strings.ReplaceAll(strings.Trim(fmt.Sprint(s.Health.Ports), "[]"), " ", ", ")))
+		in.Service, portList(s.Health.Ports)))
 	if err != nil {
 		o.Progress(fmt.Sprintf(`No standard check fits it; give "haobox service set %s" `+
 			"the option --health URL or --health-command COMMAND.", in.Service))
-		return out, ctx.Err()
+		return out, ctx.Err() // To find no check is not an error, unless the search was interrupted.
 	}
 	if strings.HasPrefix(p.url, "tcp") {
 		o.Progress("A TCP check only shows that it accepts connections; --health-command can ask the server itself.")
@@ -153,4 +160,13 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 		Offer:   &Offer{Question: question, Service: s.Name, Settings: settings},
 		Command: "haobox service set " + in.Service + " " + p.options(),
 	}, ctx.Err()
+}
+
+// portList returns port numbers as a text, such as "80, 443".
+func portList(ports []uint16) string {
+	texts := make([]string, len(ports))
+	for i, port := range ports {
+		texts[i] = strconv.Itoa(int(port))
+	}
+	return strings.Join(texts, ", ")
 }

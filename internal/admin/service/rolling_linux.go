@@ -19,7 +19,8 @@ import (
 // rollingRestart is one restart of all instances of a clone.
 type rollingRestart struct {
 	Operator
-	// id is the clone, and role the service that promotes it.
+	// id is the clone, and role the service that promotes it. The role has a <promote>, so its status has a
+	// Replication.
 	id, role string
 }
 
@@ -32,20 +33,24 @@ var RestartKind = longop.Kind[procedure]{
 	},
 	Plan: func(run *longop.Run, p *procedure) longop.Plan {
 		p.run = run
-		with := func(step func(rollingRestart, context.Context) error) func(context.Context) error {
-			return func(ctx context.Context) error {
-				return step(rollingRestart{p.operator(ctx), p.Clone, p.Role}, ctx)
-			}
-		}
 		return longop.Plan{Steps: []longop.Step{
-			{Name: "the restart of the standbys", Do: with(rollingRestart.restartAll)},
-			{Name: "the restart of the primary", Do: with(rollingRestart.restartPrimary)},
+			{Name: "the restart of the standbys", Do: rollingStep(p, rollingRestart.restartAllStandbys)},
+			{Name: "the restart of the primary", Do: rollingStep(p, rollingRestart.restartPrimary)},
 			{
-				Name: "the second restart of the standbys",
-				Do:   with(rollingRestart.restartPending), Check: with(rollingRestart.proveNothingPending),
+				Name:  "the second restart of the standbys",
+				Do:    rollingStep(p, rollingRestart.restartPendingStandbys),
+				Check: rollingStep(p, rollingRestart.proveNothingPending),
 			},
 		}}
 	},
+}
+
+// rollingStep makes a step of the long operation from a method of rollingRestart. p is the saved state of that
+// operation, which is read only when the step runs.
+func rollingStep(p *procedure, method func(rollingRestart, context.Context) error) func(context.Context) error {
+	return func(ctx context.Context) error {
+		return method(rollingRestart{Operator: p.operator(ctx), id: p.Clone, role: p.Role}, ctx)
+	}
 }
 
 // restartRolling restarts the instances that a role promotes.
@@ -58,14 +63,15 @@ func (o Operator) restartRolling(ctx context.Context, clone, role string) error 
 	return err
 }
 
-func (r rollingRestart) restartAll(ctx context.Context) error {
-	const second = false
-	return r.restartStandbys(ctx, second)
+// These are the values for the parameter second of restartStandbys.
+const firstRound, secondRound = false, true
+
+func (r rollingRestart) restartAllStandbys(ctx context.Context) error {
+	return r.restartStandbys(ctx, firstRound)
 }
 
-func (r rollingRestart) restartPending(ctx context.Context) error {
-	const second = true
-	return r.restartStandbys(ctx, second)
+func (r rollingRestart) restartPendingStandbys(ctx context.Context) error {
+	return r.restartStandbys(ctx, secondRound)
 }
 
 // restartPrimary restarts the primary's instance, which causes a switchover. If a standby is still pending after its
@@ -94,17 +100,20 @@ func (r rollingRestart) restartPrimary(ctx context.Context) error {
 			return err
 		}
 	}
+	// The role is also restarted if the instance that is the primary now still needs a restart.
 	if lowers || pending(st, st.Service(r.primaryInstance(st))) {
 		_, err = r.restart(ctx, r.role)
 	}
 	return err
 }
 
-// primaryInstance returns the name of the instance on the node that runs the role. The role must be in st.
+// primaryInstance returns the name of the instance on the node that runs the role. The role must be in st, as it is in
+// each status that awaitStandby returns without an error.
 func (r rollingRestart) primaryInstance(st *api.Status) string {
 	return resource.InstanceName(r.id, st.Service(r.role).OwnerName)
 }
 
+// pending reports whether the last check of an instance has found a setting that needs a restart. c may be nil.
 func pending(st *api.Status, c *api.Service) bool {
 	return c != nil && problemOf(checkOf(st, c), postgres.PendingRestart).Text != ""
 }
@@ -173,8 +182,8 @@ func (r rollingRestart) restart(ctx context.Context, id string) (*api.Status, er
 	return r.awaitStandby(ctx)
 }
 
-// awaitStandby waits until the primary runs, has a synchronous standby if any instance can be one, and all were
-// checked.
+// awaitStandby waits until the primary runs, has a synchronous standby if any instance can be one, and all
+// instances have been checked. It returns the status of that moment.
 func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 	told := false
 	_, err := r.awaitStatus(ctx, r.role, "has no synchronous standby, so the restart stops here",
@@ -183,7 +192,7 @@ func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 			if !ready && !told {
 				r.Progress(shortName(r.role) + " is waiting for a synchronous standby")
 			}
-			told = true
+			told = true // Only a wait that does not end at the first look is announced.
 			return ready
 		})
 	if err != nil {
@@ -216,6 +225,7 @@ func (r rollingRestart) ready(st *api.Status) bool {
 	})
 }
 
+// proveNothingPending fails if an instance still needs a restart after all of them have had theirs.
 func (r rollingRestart) proveNothingPending(ctx context.Context) error {
 	st, err := r.awaitStandby(ctx)
 	if err != nil {

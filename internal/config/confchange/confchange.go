@@ -200,6 +200,9 @@ const (
 	inTwoChanges = "remove it in one change, and add it in the next"
 )
 
+// Same, SaysMore and Differs compare two files. All three ignore the layout, and see any change of a setting. Only
+// Same also sees config_version, and only Differs also sees comments.
+
 // Same reports whether two files differ in nothing but comments and layout.
 func Same(a, b *xmldoc.Document) bool { return bytes.Equal(config.Dump(a), config.Dump(b)) }
 
@@ -219,7 +222,8 @@ func Differs(a, b *xmldoc.Document) bool {
 		!slices.EqualFunc(comment.FindAll(a.Bytes(), -1), comment.FindAll(b.Bytes(), -1), bytes.Equal)
 }
 
-// Raise says what to do about a file that differs from the running one but has no higher version.
+// Raise says what to do about a file that differs from the running one but has no higher version. It gets both
+// versions, and its text continues a sentence that begins with the name of the file.
 func Raise(file, running int) string {
 	if file == running {
 		return fmt.Sprintf("was changed but still has version %d, which is the active one: "+
@@ -235,7 +239,8 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 	c.Steps = []Step{Write, Take, Reload, Settle}
 	c.Absent = live.Absent
 	for _, d := range live.Corosync {
-		// If the cluster's name changes, c.attributes refuses that below, with a better remedy.
+		// A grave difference is another name of the cluster, or a member that would be taken for another machine. If
+		// the new file changes the cluster's name, c.attributes refuses that below, with a better remedy.
 		if d.Grave && old.Name == next.Name {
 			c.Refuse(d.Text, "a member cannot change its name or ID; "+stopFirst("that node"))
 		}
@@ -253,6 +258,7 @@ func Compare(old, next *config.Config, live Cluster) Plan {
 			regainQuorum)
 	default:
 		c.add(Live, fmt.Sprintf("version %d replaces version %d", next.Version, old.Version), "")
+		// Each of these compares one part of the files, and adds its differences and steps to the plan.
 		c.attributes()
 		c.nodes()
 		c.network()
@@ -311,7 +317,8 @@ func (c *comparison) nodes() {
 	}
 }
 
-// removed classifies a node that leaves the file, or gets another name or id. now may be nil.
+// removed classifies a node that leaves the file, or gets another name or id. now is the node with the same name in
+// the new file, which then has another id, or nil. None of this is allowed while the node may be running services.
 func (c *comparison) removed(was config.Node, now *config.Node) {
 	what, other := "node "+was.Name+" is removed", c.next.NodeByID(was.ID)
 	renamed := now == nil && other != nil
@@ -334,7 +341,7 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 	case now != nil: // What the daemons know of a node goes by its id.
 		c.Refuse(what, inTwoChanges)
 	case renamed && c.live.Alone:
-		c.addSteps(what, "")
+		c.addSteps(what, "") // With Alone, this refuses the change, and says how to make it on all members.
 	case renamed:
 		c.add(Live, what, "it needs that host name when it starts")
 	default:
@@ -344,6 +351,7 @@ func (c *comparison) removed(was config.Node, now *config.Node) {
 
 // network compares links, ports and keys. corosync adds and removes links, but changes none.
 func (c *comparison) network() {
+	// Both lists have the port of each ring. Ring 0 always exists.
 	was, now := corosyncconf.Ports(c.old), corosyncconf.Ports(c.next)
 	if was[0] != now[0] {
 		c.Refuse(fmt.Sprintf("the port changes from %d to %d", was[0], now[0]), stopAll)
@@ -365,6 +373,7 @@ func (c *comparison) network() {
 	if len(now) > 1 && active(c.old, len(was)) != active(c.next, len(now)) {
 		c.Refuse("rrp_mode changes", stopAll)
 	}
+	// Only the paths of the key files matter, and not whether they are the default.
 	oldKey, _ := corosyncconf.KeyFile(c.old, corosyncconf.Options{})
 	newKey, _ := corosyncconf.KeyFile(c.next, corosyncconf.Options{})
 	if oldKey == newKey && c.old.Totem.SecAuth == c.next.Totem.SecAuth {

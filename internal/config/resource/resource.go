@@ -15,12 +15,12 @@ type Attr struct {
 	Value string
 	// Inherited is true if the value is found in the tree, see Node.Value.
 	Inherited bool
-	// Primary, Unique, Required and Reconfig are the parameter's.
+	// These are copied from the rule's parameter. Primary marks the name of the resource, and Unique a value that no
+	// two resources of a type may share. Reconfig says that the value can change without a restart.
 	Primary, Unique, Required, Reconfig bool
 }
 
-// Resource is a parsed instance. It is in the tree as often as it is
-// referenced.
+// Resource is one resource of cluster.conf. It occurs in the tree of services once for each reference to it.
 type Resource struct {
 	Rule *Rule
 	// Attrs are in the order of slots.
@@ -31,14 +31,15 @@ type Resource struct {
 	Inline bool
 	// Refs is the number of occurrences in the tree.
 	Refs int
-	// NeedStart, NeedStop and Reconfig are set by Delta.
+	// NeedStart, NeedStop and Reconfig say what a new configuration requires for the resource. Delta sets them.
 	NeedStart, NeedStop, Reconfig bool
 	// Elem is where it is defined.
 	Elem *xmldoc.Element
 
+	// nonCritical says that an occurrence of it is marked as one that the service can run without.
 	nonCritical bool
-	// users is the number of started occurrences on this node. The resource shares it with
-	// its predecessor, because the old tree still stops things after a reload.
+	// users is the number of started occurrences on this node. It is shared with the same resource in the previous
+	// configuration, because the old tree still stops things after a reload.
 	users *int
 }
 
@@ -109,7 +110,8 @@ func newResource(rule *Rule, e *xmldoc.Element) (r *Resource, missing string) {
 	return r, ""
 }
 
-// special reports whether an attribute belongs to the manager, not the agent.
+// special reports whether an attribute is for rgmanager and not for the agent. Those that begin with "__", such as
+// __independent_subtree, describe one occurrence of a resource.
 func special(name string) bool {
 	ofOccurrence := len(name) > 2 && name[:2] == "__"
 	return name == "ref" || ofOccurrence
@@ -118,17 +120,18 @@ func special(name string) bool {
 // overrideActions applies the <action> children of the resource's element.
 func (r *Resource) overrideActions() []Message {
 	var msgs []Message
-	own := false
+	copied := false // r.Actions is the table of the rule, which all its resources share, until it is copied.
 	for _, e := range r.Elem.ChildrenNamed("action") {
 		if e.Get("name") == "" {
 			continue
 		}
-		if !own {
-			r.Actions, own = append([]Action(nil), r.Actions...), true
+		if !copied {
+			r.Actions, copied = append([]Action(nil), r.Actions...), true
 		}
 		o := parseOverride(e)
 		m, found := o.apply(r.Actions)
 		msgs = append(msgs, m...)
+		// An action that the agent does not declare is added only if the element says all about it.
 		complete := o.Depth != anyDepth && o.hasTimeout && o.hasInterval
 		if !found && complete {
 			r.Actions = append(r.Actions, o.Action)
@@ -144,7 +147,7 @@ type index struct {
 	taken    map[key]*Resource // by attribute and value, primary or unique
 }
 
-// key is a value of a resource type; attr is set for taken alone.
+// key is the value of an attribute in the resources of one type. Only the keys of index.taken name the attribute.
 type key struct{ typ, attr, value string }
 
 func newIndex() index {

@@ -1,5 +1,6 @@
-// This file makes the first sentence of "haobox why NODE". It splits the node's lines into "stays", each from one join
-// to the next, and looks in the last one or two for the reason why the node went.
+// This file makes the first sentence of "haobox why NODE". A Story has the events of one node as lines, oldest first.
+// They are split into "stays", each from one join to the next, and the last one or two give the reason why the node
+// went.
 
 package history
 
@@ -14,7 +15,7 @@ import (
 // Summary says in one sentence what state the node is in, and why. zone is where times are shown.
 func (s *Story) Summary(zone *time.Location) string {
 	present, previous := s.lastStays()
-	_, because := present.end()
+	_, because := present.end() // Like all clauses here, it begins with its own space or punctuation.
 	switch s.State {
 	case api.NodeVictim:
 		return s.Node + " is waiting to be fenced" + because + "."
@@ -36,6 +37,7 @@ func (s *Story) standby() string {
 	if !s.Standby {
 		return ""
 	}
+	// The text of the latest request says who has put it on standby. A request that was taken back does not count.
 	for _, l := range slices.Backward(s.Lines) {
 		if l.requests(api.ActionEndStandby) {
 			break
@@ -47,6 +49,7 @@ func (s *Story) standby() string {
 	return ", but is on standby"
 }
 
+// requests reports whether the line is about a request for one of the actions.
 func (l Line) requests(actions ...api.NodeAction) bool {
 	return l.Kind == api.EventRequested && slices.Contains(actions, api.NodeAction(l.Detail))
 }
@@ -91,7 +94,7 @@ func (s stay) end() (last Line, because string) {
 
 // explains returns the line as the reason for the end of a stay, or "" if it cannot be that.
 func (l Line) explains(end Line) string {
-	left := end.Kind == api.EventLeft
+	left := end.Kind == api.EventLeft // The node has left cleanly. Otherwise it has failed or was fenced.
 	switch {
 	case left && l.requests(api.ActionStop, api.ActionReboot), !left && l.requests(api.ActionFence):
 		return " because " + l.Text

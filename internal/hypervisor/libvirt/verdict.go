@@ -57,7 +57,8 @@ const (
 	migrated
 	// ended means that the daemon has seen QEMU end. Only this is off.
 	ended
-	// untraced is migrated, where another host has seen the guest end but does not remember that it came from here.
+	// untraced means that the guest has migrated, and that the host which has seen it end does not remember that it
+	// came from here. It outranks ended, because that end may be older than the migration.
 	untraced
 	// exported means that the guest's memory was saved to a file that libvirt does not manage.
 	exported
@@ -86,12 +87,13 @@ func (s hostReport) condition() condition {
 		return migrated
 	case rpc.DomainShutoffSaved:
 		return exported
-	default: // A start that has failed says nothing about a QEMU from before.
+	default: // The reason is unknown, or a failed start. Neither says that an earlier QEMU has ended.
 		return unexplained
 	}
 }
 
-// inTransit reports whether the state shows one end of a migration. The source also migrates while it is running.
+// inTransit reports whether the state shows one end of a migration. It misses a source that is still running
+// normally while its memory is copied.
 func (s hostReport) inTransit() bool {
 	switch s.state {
 	case rpc.DomainPaused:
@@ -111,7 +113,8 @@ func (s hostReport) isStarting() bool {
 	return s.state == rpc.DomainPaused && s.reason == int32(rpc.DomainPausedStartingUp)
 }
 
-// hostReports has what all hosts say about a guest, in the order of uri.
+// hostReports has what all hosts say about a guest, in the order in which the agent's option uri lists them. It is
+// never empty, because that option is required.
 type hostReports []hostReport
 
 // decisive returns the index of the first hostReport with the highest condition.
@@ -152,7 +155,8 @@ func (v hostReports) checkIdentity() error {
 // missingIsError is the argument of isOn for callers that never treat an unknown guest as off.
 const missingIsError = false
 
-// isOn is the answer of status. The error says why the guest is neither on nor off.
+// isOn returns the answer of the action status, or an error that says why the guest is neither on nor off. A saved
+// guest counts as on, because it would resume where it was. With missingAsOff, a guest that no host knows is off.
 func (v hostReports) isOn(missingAsOff bool) (bool, error) {
 	host := v[v.decisive()].host
 	doubt := func(format string, args ...any) (bool, error) {

@@ -1,4 +1,5 @@
-// This file has what "haobox doctor" checks of z/VM.
+// This file has what "haobox doctor" checks of z/VM. SMAPI is z/VM's management API, through which guests are fenced.
+// The agent fence_zvm reaches it over IUCV, which connects the guests of one system, and fence_zvmip over TCP.
 
 package zvm
 
@@ -26,18 +27,19 @@ func (Driver) Checks() []driver.Check {
 	}
 }
 
-// examineGuest checks z/VM around this guest.
+// examineGuest checks that this machine is set up as a z/VM guest should be. On another machine, it only checks that
+// no fence device needs a guest.
 func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
 	guest := machineid.Read(env.FS).ZVMGuest()
 	if guest == "" {
-		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == IUCV }
+		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == IUCV } // IUCV is fence_zvm.
 		if n.Conf != nil && slices.ContainsFunc(n.Conf.FenceDevices, needsIUCV) {
 			f.Add(severity.Problem, "fence_zvm needs IUCV, and this machine is not a z/VM guest",
 				"use fence_zvmip, which reaches z/VM over TCP")
 		}
 		return f, nil
 	}
-	if n.Conf == nil { // Else the fence devices say more.
+	if n.Conf == nil { // With a cluster.conf, the test of its fence devices shows whether SMAPI can be reached.
 		server := transport.Endpoint{Scheme: transport.IUCV, Host: smapi.RequestServer, Program: smapi.Program}
 		conn, err := (&transport.Dialer{Endpoint: server, Clock: env.Clock}).Dial(ctx)
 		if err == nil {
@@ -48,6 +50,7 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 		}
 	}
 	if _, err := env.FS.Stat("/dev/vmcp"); err != nil {
+		// Safe, which f.Add cannot set, says that Fix is a command that disturbs nothing.
 		f = append(f, driver.Finding{Verdict: severity.Warning, Safe: true,
 			Text: "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
 			Fix:  "modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf"})

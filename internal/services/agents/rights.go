@@ -23,8 +23,10 @@ func RootsAlone(files platform.FS, name string) bool {
 	if strings.HasPrefix(name, "/proc/") || strings.HasPrefix(name, "/sys/") {
 		return true // The kernel makes these names, and root must see all processes to prove a stop.
 	}
+	// done is the part of the name that has been checked and resolved, and rest is what remains.
 	done, rest := "/", name
-	for _, own := range []string{RunRoot, ConfRoot, logRoot} { // Some systems let a group write in /var/log.
+	// The way to haobox's own folders is trusted without a check, because some systems let a group write in /var/log.
+	for _, own := range []string{RunRoot, ConfRoot, logRoot} {
 		if below, found := strings.CutPrefix(name, own+"/"); found {
 			done, rest = own, below
 		}
@@ -36,7 +38,7 @@ func RootsAlone(files platform.FS, name string) bool {
 		if next == done {
 			continue
 		}
-		if !rootsEntry(files, done, next) {
+		if !onlyRootCanReplace(files, done, next) {
 			return false
 		}
 		target, err := files.Readlink(next)
@@ -56,12 +58,15 @@ func RootsAlone(files platform.FS, name string) bool {
 	return true
 }
 
-// rootsEntry reports whether only root can make or replace a name in a folder.
-func rootsEntry(files platform.FS, dir, name string) bool {
+// onlyRootCanReplace reports whether only root can make or replace the entry name of the folder dir.
+func onlyRootCanReplace(files platform.FS, dir, name string) bool {
 	const othersWrite = 0o022 // An ACL shows in the bits of the group.
 	folder, err := files.Stat(dir)
-	if err != nil || !isRoots(folder) {
-		return IsMissing(err) // The folder above is root's, so only root can make it.
+	if err != nil {
+		return IsMissing(err) // The caller has checked the folder above, so only root can make a missing one.
+	}
+	if !belongsToRoot(folder) {
+		return false
 	}
 	if folder.Mode()&othersWrite == 0 {
 		return true
@@ -71,12 +76,12 @@ func rootsEntry(files platform.FS, dir, name string) bool {
 	}
 	// In a sticky folder such as /tmp, only its owner can replace an entry.
 	entry, err := files.Lstat(name)
-	return err == nil && isRoots(entry)
+	return err == nil && belongsToRoot(entry)
 }
 
-// isRoots reports whether a file belongs to root. If this process is not root, it has no privileges to protect, and
-// its own user counts as root.
-func isRoots(info fs.FileInfo) bool {
+// belongsToRoot reports whether a file belongs to root. If this process is not root, it has no privileges to protect,
+// and its own user counts as root.
+func belongsToRoot(info fs.FileInfo) bool {
 	st, ok := info.Sys().(*syscall.Stat_t)
 	if !ok {
 		return false
@@ -84,12 +89,12 @@ func isRoots(info fs.FileInfo) bool {
 	return st.Uid == 0 || int(st.Uid) == os.Getuid()
 }
 
-// Confine returns a file system in which root reads, makes and removes only what is RootsAlone. It does the rest in
-// asUser, with the rights of a server's user. Stat, Lstat and Readlink stay root's, so that the user cannot hide its
-// processes from a stop. The result of OpenRoot has root's rights again: only read through it.
+// Confine returns a file system that uses root's rights only for the names that RootsAlone accepts. It does the rest
+// in asUser, with the rights of a server's user. Stat, Lstat and Readlink stay root's, so that the user cannot hide
+// its processes from a stop. The result of OpenRoot has root's rights again: only read through it.
 //
-// A name that was read from a link or a file of the user can be RootsAlone, and still the user has chosen it. The
-// caller must use asUser for that itself.
+// A name that was read from a link or a file of the user may pass RootsAlone, although the user has chosen it.
+// For such a name, the caller must use AsServerUser itself.
 func Confine(files platform.FS, asUser func(func() error) error) platform.FS {
 	return confinedFS{files, asUser}
 }
@@ -99,7 +104,7 @@ type confinedFS struct {
 	asUser func(func() error) error
 }
 
-// do calls f with the rights that fit all names.
+// do calls f as root if RootsAlone accepts all names, and otherwise as the user.
 func (c confinedFS) do(f func() error, names ...string) error {
 	for _, name := range names {
 		if !RootsAlone(c.FS, name) {
@@ -146,7 +151,8 @@ func (c confinedFS) Remove(name string) error {
 	return c.do(func() error { return c.FS.Remove(name) }, name)
 }
 
-// AsServerUser calls f with the rights of the user that ConfineTo has found, if it has.
+// AsServerUser calls f with the rights of the server's user if ConfineTo has confined the call, and otherwise with
+// those of this process.
 func AsServerUser(c *Call, f func() error) error {
 	if files, ok := c.Env.FS.(confinedFS); ok {
 		return files.asUser(f)
@@ -154,31 +160,36 @@ func AsServerUser(c *Call, f func() error) error {
 	return f()
 }
 
-// ConfineTo makes the actions of an agent use Confine, with the user that a parameter names.
+// ConfineTo makes the actions Validate, Start, Stop and Status of an agent use Confine, with the user that a parameter
+// names. The agent must have all four. ConfineTo changes it in place, and returns it.
 func ConfineTo(m Machine, param string, a *Agent) *Agent {
 	if !m.IsRoot {
 		return a
 	}
 	for _, action := range []*Action{&a.Validate, &a.Start, &a.Stop, &a.Status} {
-		do := *action
-		*action = func(ctx context.Context, c *Call) error {
-			u, err := c.User(ctx, c.Param(param))
-			if errors.Is(err, nss.ErrNotFound) { // No such user controls anything, and a start refuses the name.
-				return do(ctx, c)
-			}
-			if err != nil {
-				return err
-			}
-			rights, err := c.RightsOf(ctx, u)
-			if err != nil {
-				return err
-			}
-			// Only this action is confined, so it gets a copy of the call. The agents of servers set nothing in
-			// Report, so nothing is copied back.
-			own := *c
-			own.Env.FS = Confine(c.Env.FS, func(f func() error) error { return m.AsUser(rights, f) })
-			return do(ctx, &own)
-		}
+		*action = confineAction(m, param, *action)
 	}
 	return a
+}
+
+// confineAction is ConfineTo for one action.
+func confineAction(m Machine, param string, do Action) Action {
+	return func(ctx context.Context, c *Call) error {
+		u, err := c.User(ctx, c.Param(param))
+		if errors.Is(err, nss.ErrNotFound) { // A user that does not exist controls no path, and a start refuses it.
+			return do(ctx, c)
+		}
+		if err != nil {
+			return err
+		}
+		rights, err := c.RightsOf(ctx, u)
+		if err != nil {
+			return err
+		}
+		// Only this action is confined, so it gets a copy of the call. The agents of servers set nothing in Report, so
+		// nothing is copied back.
+		own := *c
+		own.Env.FS = Confine(c.Env.FS, func(f func() error) error { return m.AsUser(rights, f) })
+		return do(ctx, &own)
+	}
 }

@@ -13,6 +13,11 @@ import (
 //
 // Core itself only hands each event to the part that it concerns, and then lets the parts act in a fixed order. A part
 // has a field for each other part that it uses, and addParts shows all of these dependencies.
+//
+// node is what all parts share: the options (opt), the replicated state and its replica (rep), the actions of the
+// present step (out), and the condition of this process. A "pause" is a time in which this process did not run, and in
+// an "emergency" it stops all its services on its own. A "job" runs the agents for one task of a service, and a
+// "sequence" runs those agent calls for an instance of a clone that belong to no job.
 type Core struct {
 	*node
 	*reporter
@@ -50,6 +55,7 @@ func New(opt Options) *Core {
 	opt.Newest = cmp.Or(opt.Newest, state.Version)
 	c := &Core{node: &node{link: newLink(opt)}}
 	c.addParts()
+	// The settings were read from the disk, so they are both in force and saved.
 	c.disk.settings.Merge(opt.Settings...)
 	c.disk.onDisk.Merge(opt.Settings...)
 
@@ -123,6 +129,8 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 	} else {
 		c.step(ev)
 	}
+	// Each of these adds at most one write for the whole step: of the settings if the offset of the clock has changed,
+	// and of the list of services that may be running here.
 	c.disk.saveClock()
 	c.services.insertSave()
 	out := c.out
@@ -189,6 +197,8 @@ func (c *Core) dispatchEvent(ev Event) {
 func (c *Core) Wake(checks bool) (time.Time, bool) {
 	var next earliest
 	if c.emergency.active() {
+		// The node reboots if its stops make no progress for more than StopLimit, so the Tick comes a second after
+		// that. emergency.since is in a time that leaves out the pauses.
 		next.add(c.emergency.since.Add(c.pause.total + StopLimit + time.Second))
 	}
 	if c.pause.active && c.pause.until.After(c.now) {
@@ -204,8 +214,8 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 	return next.at, next.found
 }
 
-// Close frees what jobs under way hold, without ending their agents. A Core
-// whose process goes on without it, as in a simulation, needs it.
+// Close frees what the jobs under way hold, without ending their agents. It is needed only where the process outlives
+// the Core, as in a simulation.
 func (c *Core) Close() {
 	c.exited = true
 	c.sequences.close()
@@ -230,7 +240,7 @@ func (c *Core) react() {
 		return
 	}
 	if c.maySend() {
-		if c.pause.needsPing() {
+		if c.pause.needsPing() { // After a pause, no agent runs until a message of this node has come back to it.
 			c.broadcast(state.PingMsg{Serial: c.pause.pauses})
 		}
 		c.sendView()
@@ -242,7 +252,7 @@ func (c *Core) react() {
 		c.shareClock()
 	}
 	mayCheck := !c.engine.lost && !c.emergency.active()
-	if c.group.agreed.Outside && mayCheck {
+	if c.group.agreed.Outside && mayCheck { // Outside means that this node does not know the group's protocol version.
 		c.worker.monitorWithoutCluster()
 	}
 	c.passQuorumToReplica()

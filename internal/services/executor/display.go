@@ -13,45 +13,54 @@ import (
 
 // The replicated state says who is responsible for a service, which is not always what
 // the service does. This file says what people are shown; see docs/rules/status.md. It decides nothing.
+//
+// A record is the replicated state of one service, and rr.services.locals has what this node itself knows of the
+// services that it may be running. A node is "alive" if its rgmanager has joined the group; Alive is false for a nil
+// node. It is "away" if corosync has lost it, or fenced has proven it off, which the records may not show yet. The
+// "successor" of a service may start it as soon as its owner is proven off.
 
 // Report returns Status as it is shown to people and their programs. A service is started only if it is thought to be
 // running, and one whose node is out of reach is "recovering". Each service says what it waits for.
 func (rr *reporter) Report() Status {
-	s, st := rr.st, rr.Status()
-	st.OldestMember = rr.isOldestMember()
-	rr.addDifferences(st.Services)
-	for i := range st.Services {
-		g := &st.Services[i]
-		r := s.Records[g.Name]
-		g.Wait = rr.wait(r)
-		g.State = rr.shownState(r)
-		switch outage := outageOf(s, r); {
-		case g.State != api.ServiceStarted:
-			g.Health.State, g.Health.Peer = api.HealthUnknown, api.HealthUnknown
-			g.Role = ""
-		case outage != nil:
-			g.Health.State, g.Health.Peer = api.HealthFailing, api.HealthUnknown
-			g.Health.Outage, g.Health.Requested = true, outage.Requested
-			g.Health.Text = cmp.Or(outage.Text, "one of its resources is down")
-		case r.HealthCheck.Start.Waiting:
-			g.State = api.ServiceStarting
-		}
-		g.StateName = g.State.String()
-		g.Replication = s.Replication(r)
-		g.Suspects, g.NeverRanOn = rr.suspectsOf(r), rr.neverRanOn(r)
-		g.Application = rr.conf.tree[g.Name].HasApplication()
-		if g.State == api.ServiceStopped && g.Owner != 0 {
-			g.LastOwner, g.LastOwnerName = g.Owner, g.OwnerName
-			g.Owner, g.OwnerName = 0, ""
-		}
+	status := rr.Status()
+	status.OldestMember = rr.isOldestMember()
+	rr.addDifferences(status.Services)
+	for i := range status.Services {
+		rr.completeService(&status.Services[i])
 	}
-	for i, n := range s.Nodes {
-		st.Nodes[i].Joining = n.Member && !n.Joined
+	for i, n := range rr.st.Nodes { // Status lists the nodes in this order.
+		status.Nodes[i].Joining = n.Member && !n.Joined
 		if n.Alive() {
-			st.Nodes[i].Readiness = n.Readiness
+			status.Nodes[i].Readiness = n.Readiness
 		}
 	}
-	return st
+	return status
+}
+
+// completeService turns a service of Status into the one that people are shown.
+func (rr *reporter) completeService(shown *api.Service) {
+	r := rr.st.Records[shown.Name]
+	shown.Wait = rr.wait(r)
+	shown.State = rr.shownState(r)
+	switch outage := outageOf(rr.st, r); {
+	case shown.State != api.ServiceStarted:
+		shown.Health.State, shown.Health.Peer = api.HealthUnknown, api.HealthUnknown
+		shown.Role = ""
+	case outage != nil:
+		shown.Health.State, shown.Health.Peer = api.HealthFailing, api.HealthUnknown
+		shown.Health.Outage, shown.Health.Requested = true, outage.Requested
+		shown.Health.Text = cmp.Or(outage.Text, "one of its resources is down")
+	case r.HealthCheck.Start.Waiting: // Its agents have started it, but its health check has yet to pass.
+		shown.State = api.ServiceStarting
+	}
+	shown.StateName = shown.State.String()
+	shown.Replication = rr.st.Replication(r)
+	shown.Suspects, shown.NeverRanOn = rr.suspectsOf(r), rr.neverRanOn(r)
+	shown.Application = rr.conf.tree[shown.Name].HasApplication()
+	if shown.State == api.ServiceStopped && shown.Owner != 0 {
+		shown.LastOwner, shown.LastOwnerName = shown.Owner, shown.OwnerName
+		shown.Owner, shown.OwnerName = 0, ""
+	}
 }
 
 // outageOf returns the resource that a service is waiting for on its owner, or nil.
@@ -67,7 +76,7 @@ func outageOf(st *state.State, r *state.Record) *api.Shortfall {
 	return nil
 }
 
-// suspectsOf returns api.Service.Suspects.
+// suspectsOf returns the other nodes of a service's failover domain on which it has failed, and not worked since.
 func (rr *reporter) suspectsOf(r *state.Record) (names []string) {
 	for _, id := range r.Suspects {
 		n := rr.st.Node(id)
@@ -81,7 +90,8 @@ func (rr *reporter) suspectsOf(r *state.Record) (names []string) {
 	return names
 }
 
-// neverRanOn returns api.Service.NeverRanOn.
+// neverRanOn returns the other members of a service's failover domain on which it has never been seen to work. It
+// leaves out the suspects.
 func (rr *reporter) neverRanOn(r *state.Record) (names []string) {
 	domain := rr.st.Policy.Domain(rr.st.PolicyOf(r).Domain)
 	for _, n := range rr.st.Nodes {
@@ -125,14 +135,15 @@ func (rr *reporter) shownState(r *state.Record) api.ServiceState {
 	return api.ServiceRecovering
 }
 
-// wait returns what a service waits for.
+// wait returns what a service waits for, or the zero value. If several things are in its way, it returns the first one
+// in the order of the cases. A refresh is a probe for the service on all nodes, which corrects its record.
 func (rr *reporter) wait(r *state.Record) api.Wait {
 	s := rr.st
 	leftToPerson := r.State == api.ServiceDisabled || r.State == api.ServiceFailed
 	ownerGone := rr.away(r.Owner) || s.OwnerLost(r)
 	onlyRefreshes := r.Task == record.NoTask || r.Refresh.Asking()
 	switch {
-	case rr.adopter.leftAlone[r.Name] != "":
+	case rr.adopter.leftAlone[r.Name] != "": // What this node has found of the service keeps it from joining.
 		return api.Wait{For: api.WaitForCleanup, On: s.NodeName(rr.self.Node), Text: rr.adopter.leftAlone[r.Name]}
 	case r.Owner == 0 && leftToPerson:
 		return api.Wait{}
@@ -167,7 +178,7 @@ func (rr *reporter) waitForOwner(r *state.Record) api.Wait {
 	_, off := rr.offProofs[r.Owner]
 	otherSuccessor := r.Successor != 0 && r.Successor != rr.self.Node
 	switch {
-	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].Started():
+	case rr.services.takingOver(r.Name) && rr.services.locals[r.Name].Started(): // takingOver implies an entry.
 		w.Text += "; its successor " + rr.st.NodeName(rr.self.Node) + " is already running it"
 	case off && otherSuccessor:
 		w.Text += "; its successor " + rr.st.NodeName(r.Successor) + " may already be running it"
@@ -198,7 +209,8 @@ func (rr *reporter) waitForSuccessor(r *state.Record) api.Wait {
 	return w
 }
 
-// waitToStart asks what State.startObstacle asks, in the same order.
+// waitToStart returns why a service without an owner and without a task does not start. It must cover the obstacles
+// that keep the state machine from starting it (Placer.startObstacle in package state).
 func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 	s := rr.st
 	switch unknown := s.UnknownNodes(); {
@@ -208,7 +220,7 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 		return api.Wait{For: api.WaitForThaw, On: "", Text: "waiting to be unfrozen"}
 	case s.Locked:
 		return api.Wait{For: api.WaitForUnlock, On: "", Text: "waiting for services to be unlocked"}
-	case s.Clones.MayRunUnseen(r):
+	case s.Clones.MayRunUnseen(r): // This implies that the services of some node are unknown.
 		return rr.waitForNode(api.WaitForNode, unknown[0])
 	case !s.Constraints.DependencyMet(r):
 		_, on := s.Constraints.Dependency(r)
@@ -225,7 +237,7 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 		return s.Placer.WaitForPlace(r, placement.Candidates)
 	case r.RetryAt == 0: // a person has stopped it
 		return api.Wait{}
-	case r.StateChangedAt == 0, r.Reevaluate.Changed:
+	case r.IsNew(), r.Reevaluate.Changed: // The configuration has added or changed it.
 		return api.Wait{For: api.WaitForConfig, On: "", Text: "waiting for the nodes to load the new configuration"}
 	}
 	if s.PolicyOf(r).Sensor {
@@ -234,13 +246,15 @@ func (rr *reporter) waitToStart(r *state.Record) api.Wait {
 	return api.Wait{For: api.WaitForRetry, Text: "no node could start it; retrying within a minute"}
 }
 
-// waitForAgent names the agent if it runs on this node.
+// waitForAgent returns the work in progress that a service waits for. Only the node that runs an agent can name it.
 func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
-	l, self := rr.services.locals[r.Name], rr.st.NodeName(rr.self.Node)
+	l, self := rr.services.locals[r.Name], rr.st.NodeName(rr.self.Node) // l may be nil, which stepFor accepts.
 	if step := l.stepFor(forTask, forUpdate); step != nil && r.Task != record.TaskConvalesce {
-		if giver := rr.services.formerHolder(step.Node); giver != nil && l.job.runs[0].waitLogged {
-			return api.Wait{For: api.WaitForResource, On: giver.Name(),
-				Text: "waiting for " + giver.Name() + " to stop " + step.Node.ID()}
+		// The step is that of the job's first run. waitLogged says that this run has had to wait for another service,
+		// which held the resource before.
+		if holder := rr.services.formerHolder(step.Node); holder != nil && l.job.runs[0].waitLogged {
+			return api.Wait{For: api.WaitForResource, On: holder.Name(),
+				Text: "waiting for " + holder.Name() + " to stop " + step.Node.ID()}
 		}
 		if l.job.purpose == forUpdate {
 			return api.Wait{For: api.WaitForAgent, On: self,
@@ -279,7 +293,7 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 }
 
 // isOldestMember reports whether this node has been a working member for longer than all others.
-// Joins have an agreed order, so one node of the quorate part is.
+// All nodes see the joins in the same order, so that is true of one node in the part of the cluster that has quorum.
 func (rr *reporter) isOldestMember() bool {
 	return rr.join.phase == phaseReady && !slices.ContainsFunc(rr.join.earlierMembers, func(e state.Node) bool {
 		n := rr.st.Node(e.ID)

@@ -17,7 +17,11 @@ import (
 
 // limits must be at least the primary's on a standby that takes connections (PostgreSQL documentation, "Hot Standby").
 // The control file has the values of the WAL that was replayed last.
-var limits = []struct{ name, label, preset string }{
+var limits = []struct {
+	name   string // of the setting
+	label  string // in the output of pg_controldata
+	preset string // PostgreSQL's default
+}{
 	{"max_connections", "max_connections", "100"},
 	{"max_worker_processes", "max_worker_processes", "8"},
 	{"max_wal_senders", "max_wal_senders", "10"},
@@ -25,10 +29,13 @@ var limits = []struct{ name, label, preset string }{
 	{"max_locks_per_transaction", "max_locks_per_xact", "64"},
 }
 
-// moreLocksVersion has doubled the default of max_locks_per_transaction.
+// moreLocksVersion is the major version of PostgreSQL that has doubled the default of max_locks_per_transaction.
 const moreLocksVersion = 19
 
-// limitsTooLow returns "NAME=VALUE" for the limits of the control file that are higher than what have returns.
+// limitsTooLow returns "NAME=VALUE" for the limits of the control file that are higher than the server's own. have
+// returns the server's value of a setting, or "" for the default. It is called for every limit, even after an error.
+//
+// A value that is missing or cannot be parsed counts as 0, so an unreadable control file yields no limits.
 func (cf settings) limitsTooLow(ctx context.Context, have func(name string) string) (all []string, err error) {
 	control, err := cf.dir.control(ctx)
 	for _, limit := range limits {
@@ -36,7 +43,9 @@ func (cf settings) limitsTooLow(ctx context.Context, have func(name string) stri
 		if limit.name == "max_locks_per_transaction" && cf.dir.isAtLeast(moreLocksVersion) {
 			limit.preset = "128"
 		}
-		if has, _ := strconv.ParseInt(cmp.Or(have(limit.name), limit.preset), 0, 32); has < need {
+		// Base 0 also reads octal and hexadecimal numbers, which PostgreSQL accepts in its settings.
+		has, _ := strconv.ParseInt(cmp.Or(have(limit.name), limit.preset), 0, 32)
+		if has < need {
 			all = append(all, fmt.Sprint(limit.name, "=", need))
 		}
 	}
@@ -50,7 +59,8 @@ func (cf settings) limitsTooLow(ctx context.Context, have func(name string) stri
 // its own limits and gets hot_standby=off instead, because PostgreSQL compares the limits only in hot standby.
 func (cf settings) launchOptions(ctx context.Context) string {
 	var own []string
-	raised, _ := cf.limitsTooLow(ctx, func(name string) string { // the server says what is wrong with the control file
+	// If the control file cannot be read, the server will fail to start, and say why.
+	raised, _ := cf.limitsTooLow(ctx, func(name string) string {
 		value := cf.dir.configured(name)
 		own = append(own, name+"="+value)
 		return value
@@ -71,6 +81,7 @@ func (cf settings) limitsFile() string { return cf.run + "/limits" }
 // lackedLimits reports whether the standby has met WAL with higher limits than it was started with. It writes those
 // into its control file before it pauses or ends.
 func (cf settings) lackedLimits(ctx context.Context) bool {
+	// Without a readable control file, nothing shows that limits were lacking.
 	low, _ := cf.limitsTooLow(ctx, func(name string) string {
 		value := cf.dir.configured(name) // It counts if the start has left no record.
 		for line := range strings.FieldsSeq(cf.call.ReadText(cf.limitsFile())) {
@@ -86,13 +97,15 @@ func (cf settings) lackedLimits(ctx context.Context) bool {
 // hasRaisedLimits reports whether a standby is running with raised limits, and has received no WAL since its start.
 // Its promotion is then not a failover, so there is time to restart it with its own limits.
 func (cf settings) hasRaisedLimits(ctx context.Context) bool {
+	// postmaster.opts has the server's command line, in which launchOptions has put the raised limits.
 	if cf.procs.postmaster() == 0 || !strings.Contains(cf.dir.readData("postmaster.opts"), `"--max_`) {
 		return false
 	}
 	ctx, cancel := platform.WithLimit(ctx, syncLimit)
 	defer cancel()
-	alone, _ := cf.sql.isTrue(ctx, "pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL")
-	return alone
+	// Without an answer, the result is false, and the server is promoted as it is.
+	receivedNothing, _ := cf.sql.isTrue(ctx, "pg_is_in_recovery() AND pg_last_wal_receive_lsn() IS NULL")
+	return receivedNothing
 }
 
 // checkLimits fails if a standby has paused its replay because one of its limits is lower than the primary's. Its
@@ -102,7 +115,7 @@ func (cf settings) checkLimits(ctx context.Context) error {
 	low, err := cf.limitsTooLow(ctx, func(name string) string {
 		row, err := cf.sql.row(ctx, 1, "SHOW "+name)
 		unanswered = cmp.Or(unanswered, err)
-		return row[0]
+		return row[0] // row has one column even after an error.
 	})
 	if err = cmp.Or(err, unanswered); err != nil {
 		return platform.NoAnswer(err)

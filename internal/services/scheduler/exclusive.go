@@ -1,3 +1,7 @@
+// This file has the rule for exclusive services, which must have a node to themselves. Service.Exclusive is 0 for an
+// ordinary service. Otherwise it is a rank: the lower the number, the stronger the claim to a node. Load.Exclusive is
+// a count of the exclusive services on a node.
+
 package scheduler
 
 import (
@@ -8,10 +12,10 @@ import (
 // exclusiveBonus is added to the score of an empty node for an exclusive service, as in rgmanager.
 const exclusiveBonus = 2
 
-// checkExclusive is the rule: an exclusive service runs alone. others are the other services on a node.
+// checkExclusive says whether s may share a node with others, which counts the other services on that node.
 func checkExclusive(s *Service, others Load) Verdict {
 	switch {
-	case s.IsInstance:
+	case s.IsInstance: // The instances of a clone are exempt, and do not count in a Load either.
 		return Fits
 	case others.Exclusive > 0:
 		return ExclusiveThere
@@ -21,7 +25,8 @@ func checkExclusive(s *Service, others Load) Verdict {
 	return Fits
 }
 
-// keepExclusiveAlone refuses the nodes where the service would break that rule.
+// keepExclusiveAlone refuses the candidates on which the service would break the rule. p.loads has the load of each
+// candidate, at the same index.
 func keepExclusiveAlone(p *planner, s *Service, out *Placement) {
 	for i, c := range out.remaining() {
 		verdict := checkExclusive(s, p.loads[i])
@@ -40,14 +45,14 @@ func (c Candidate) Occupied() bool { return c.Verdict.Row().Obstacle == api.Wait
 // applies no other rule, because it is for a node that has begun to take the service over already.
 func HasRoom(service Service, running Running, id cluster.NodeID) bool {
 	others := running[id]
-	if service.Owner == id {
+	if service.Owner == id { // The load of its owner includes the service itself.
 		others = others.plus(service.load().negated())
 	}
 	return checkExclusive(&service, others) == Fits
 }
 
 // MayDisplace reports whether an exclusive service may have a weaker exclusive one stopped,
-// to get the node of that one. Only central processing does this.
+// to get the node of that one. Only central processing does this, the mode in which event scripts place the services.
 func MayDisplace(nodes []Node, service, victim Service) bool {
 	if service.Exclusive == 0 || victim.Exclusive <= service.Exclusive {
 		return false

@@ -18,6 +18,11 @@ import (
 // a handler sets cause and agentReason, which the decisions and log lines that follow then quote.
 //
 // An epoch numbers the tasks of a service, and a series its runs of health checks. Both let late reports be ignored.
+//
+// The policy is the part of cluster.conf that the members have agreed on, and a record is the state of one service. A
+// task is the one piece of work that a service needs next, and a service without one is "at rest". Its Lack names the
+// independent subtrees that it runs without; Lack.Retried says that one of them is to be started again. s.out collects
+// the effects, which are what the nodes have to do after the message.
 
 // These are the first versions of the protocol with a behavior. All members must decide alike, so the old behavior
 // stays for as long as one of them knows only an older version.
@@ -42,6 +47,7 @@ func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message
 	}
 	s.now, s.from = stamp.At, from
 	s.agentReason = ""
+	// Nothing is started between the loss of a member and the ViewMsg that reports it.
 	s.viewPending = slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !view.Has(n.Process()) })
 	s.dispatch(m, view)
 	if !s.settled || len(s.dirty) > 0 { // Work is left over, whatever this message has done.
@@ -117,6 +123,7 @@ func (s *State) applyConfig(p *Policy) {
 		return // Only the empty policy of a new state gives way to one with the same version.
 	}
 	before := s.Policy
+	// The evaluator remembers the old policy, so that markConcerned can mark the services that the change concerns.
 	markConcerned := s.evaluator.observeConfig()
 	s.setPolicy(p)
 	s.cause = fmt.Sprintf(api.ConfigCause, p.Version)
@@ -139,7 +146,7 @@ func (s *State) applyConfig(p *Policy) {
 		if s.Records[name] == nil {
 			r := record.New(name)
 			s.Records[name] = r
-			s.order, s.loads = nil, nil
+			s.order, s.loads = nil, nil // These caches lack the new record.
 			s.out.Changes = append(s.out.Changes, ServiceChange{New: r.Service})
 		}
 	}
@@ -201,7 +208,7 @@ func (s *State) applyRetry() {
 	for _, r := range s.OrderedRecords() {
 		if s.isDue(r.RetryAt) && r.StoppedAtRest() {
 			s.lifecycle.startIfPossible(r)
-			if r.RetryAt <= s.now {
+			if r.RetryAt <= s.now { // The attempt has set no later time, so the service now waits for an event.
 				r.CancelRetry()
 			}
 		}
@@ -217,7 +224,7 @@ func (s *State) applyRetry() {
 		}
 		if s.isDue(r.HealthCheck.Recovery.ReviewAt) {
 			s.HealthChecks.reviewFailingCheck(r)
-			s.cause = "a retry was due"
+			s.cause = "a retry was due" // The review may have set a cause of its own.
 		}
 	}
 }
@@ -228,7 +235,7 @@ func (s *State) applyHealthCheck(m HealthCheckMsg) {
 	if r == nil || r.HealthCheck.Series != m.Series {
 		return
 	}
-	if !s.Watched(r) || s.sender() == nil {
+	if !s.Watched(r) || s.sender() == nil { // Its health is not being checked now, or the sender has gone.
 		return
 	}
 	if s.isolated(r) {
@@ -258,6 +265,8 @@ func (s *State) applyReport(m ReportMsg) {
 	if m.Storage {
 		r.EndDisruption()
 	}
+	// With CodeStays, the owner has not begun the stop: the next node did not catch up, or the check that was the
+	// reason passes again. With CodeFence, it offers to be fenced after a failed stop or check.
 	stopDeclined := m.Kind == ReportDone && m.Code == CodeStays
 	stoppingPrimary := r.Task == record.TaskStop && s.PolicyOf(r).Synchronous() != ""
 	switch {
@@ -281,13 +290,13 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 		if s.mayActOn(r) {
 			s.lifecycle.checkFailed(r, m)
 		}
-	case ReportPartial:
+	case ReportPartial: // The subtrees that do not run are other ones than the record says.
 		if r.Task == record.NoTask {
 			s.lifecycle.lackChanged(r, m.Lack)
 		}
-	case ReportHeld:
+	case ReportHeld: // All checks still pass, some time after the last start or repair.
 		r.MarkHeld(s.event())
-	case ReportChanged:
+	case ReportChanged: // The service needs a restart for its new configuration.
 		if s.mayActOn(r) {
 			s.cause = "its configuration changed"
 			r.NoteStopForChange(s.event())

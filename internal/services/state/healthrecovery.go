@@ -19,6 +19,15 @@ import (
 // The next recovery begins only after a back-off, so a cause outside of the cluster cannot keep a service moving.
 //
 // Each stop for a check calls Record.Disrupt, which keeps that stop from leaving the service disabled or failed.
+//
+// A service is "watched" while it runs and the cluster checks its health. These fields of its HealthCheck matter here:
+//
+//   - Report.Rejected says that the application answers, but wrongly. Report.Inconclusive says that the check fails
+//     without showing a fault of the application.
+//   - Start.Waiting says that the check has not passed since the service was started. Start.Origin is then the node
+//     that a move has left, and Start.MigratedFrom the one that a migration has left.
+//   - Changed says that the check has not passed since the configuration of the running service was changed.
+//   - Recovery.Tried has the nodes on which the service has had its remedy.
 
 // reviewEvery is after how many seconds a remedy is looked for again while a check fails, because a node may have
 // become usable. Our choice.
@@ -33,7 +42,7 @@ const (
 )
 
 // reviewFailingCheck tries the next remedy for a check that is failing: the node that a move has left, a restart in
-// place, and then each other node. If the check has been passing instead, its node is no longer a suspect.
+// place, and then each other node. If the check has been passing instead, its node may get a remedy again.
 func (hc *HealthChecks) reviewFailingCheck(r *Record) {
 	h, p := &r.HealthCheck, hc.PolicyOf(r)
 	if r.HealthState == api.HealthPassing {
@@ -137,6 +146,7 @@ func (hc *HealthChecks) tryRemedy(r *Record) bool {
 	h, p := &r.HealthCheck, hc.PolicyOf(r)
 	// TryRemedyOn marks the node as tried, and reports whether it had not been tried before.
 	firstHere := r.TryRemedyOn(r.Owner)
+	// next is the node to move to, or 0 if there is none. The argument 0 says that no node is preferred.
 	next := hc.placer.placeAfterStop(r, slices.Concat(h.Recovery.Tried, hc.placer.unreadyNodes(r)), 0, assumptions{})
 	if p.Recovery == recoverRestartDisable || p.InstanceOf != "" {
 		next = 0 // Such a service never moves.
@@ -160,7 +170,8 @@ func (hc *HealthChecks) tryRemedy(r *Record) bool {
 	return true
 }
 
-// returnToOrigin is lifecycle.returnToOrigin for a move after which the check has not passed.
+// returnToOrigin takes back a move after which the check has not passed, and reports whether it did. Unlike
+// lifecycle.returnToOrigin, it marks the stop as one for a health check.
 func (hc *HealthChecks) returnToOrigin(r *Record) bool {
 	returning := hc.lifecycle.returnToOrigin(r)
 	if returning {
@@ -173,7 +184,7 @@ func (hc *HealthChecks) returnToOrigin(r *Record) bool {
 // A backend that serves again still counts for reviewEvery seconds, so that r has time to reconnect.
 func (hc *HealthChecks) failingBackend(r *Record) *Record {
 	p := hc.PolicyOf(r)
-	together, _ := p.Required()
+	together, _ := p.Required() // These services must run on the same node. The second result has those that must not.
 	for _, x := range hc.records(slices.Concat(p.Depend, together)) {
 		if !hc.Watched(x) {
 			continue
@@ -211,11 +222,12 @@ func (hc *HealthChecks) restartingInstance(r *Record) *Record {
 	return nil
 }
 
-// movePrimaries switches over from a promoted instance for which no remedy is left to one that passes its check. Each
-// node is tried once in a recovery. Where agents choose the instance to promote, that is left to them.
+// movePrimaries is for clones, whose instances run on several nodes. It switches over from a promoted instance for
+// which no remedy is left to one that passes its check. Each node is tried once in a recovery. Where agents choose the
+// instance to promote, that is left to them.
 func (hc *HealthChecks) movePrimaries(failing *Record) {
 	base := hc.PolicyOf(failing).InstanceOf
-	for _, r := range hc.Promoters(base) {
+	for _, r := range hc.Promoters(base) { // r is a role: a service that promotes the instance on its own node.
 		switch {
 		case r.Owner != failing.Owner, hc.PolicyOf(r).Synchronous() == "":
 			continue
@@ -284,7 +296,7 @@ func (lc *lifecycle) mayReturnTo(r *Record, origin cluster.NodeID) bool {
 		return false
 	}
 	service := lc.placer.configured(r, assumptions{})
-	service.Tried = lc.nodesExcept(origin)
+	service.Tried = lc.nodesExcept(origin) // A node on standby may keep a service that no other node may run.
 	return scheduler.MayRestartOn(lc.placer.schedulerNodes(), service, lc.running(), origin)
 }
 

@@ -18,6 +18,11 @@ import (
 //   - A node is barred if the service has had it fenced repeatedly, and unready if it lacks something for the service.
 //   - A follower is a standby that streams from the primary of a database. The synchronous standby is the follower
 //     that commits wait for, and a switchover is a planned move of the primary.
+//   - A clone is a service that runs on several nodes. Each instance of it has a record, and a policy in which
+//     InstanceOf names the clone and InstanceOn the one node that may run the instance.
+//   - The scheduler gives each node a verdict. Its Row has what belongs to that verdict, such as texts for people.
+//   - assumptions describe a situation other than the present one. With switchover, a standby may get the service even
+//     if it has yet to catch up, and lost is a node that is taken to be off.
 
 // Placer answers where a service would run, and what keeps it from starting. It describes the nodes and the services
 // to package scheduler, which has the placement rules. Placer changes nothing, so its answers also serve forecasts.
@@ -119,7 +124,8 @@ func (pl *Placer) WaitForPlace(r *Record, all []scheduler.Candidate) api.Wait {
 			continue
 		}
 		verdicts = append(verdicts, pl.NodeName(c.Node)+": "+pl.verdictText(r, c))
-		// Nothing is easier to end than standby, and nothing is harder than to bring a node back.
+		// Nothing is easier to end than standby, and nothing is harder than WaitForDomain, which mostly means that a
+		// node has to come back. Of the other verdicts, the last one is taken.
 		easier := easiest.Verdict.Row().Obstacle != api.WaitForStandby && c.Verdict.Row().Obstacle != api.WaitForDomain
 		if easiest.Node == 0 || easier {
 			easiest = c
@@ -169,6 +175,7 @@ func (pl *Placer) words(r *Record, c scheduler.Candidate) scheduler.Words {
 func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	placement := pl.Place(r, 0)
 	returnsAfterChange := r.KeepsNode && placement.Refusal(r.LastOwner) == scheduler.Fits
+	// The verdicts that are Minor are those that an ordered service ignores for its last node.
 	returnsAsOrdered := pl.PolicyOf(r).Ordered && placement.Candidate(r.LastOwner).Verdict.Row().Minor
 	if returnsAfterChange || returnsAsOrdered {
 		return pl.Place(r, r.LastOwner)
@@ -197,7 +204,7 @@ func (pl *Placer) firstNode(r *Record) cluster.NodeID {
 }
 
 // betterNode returns the node that a running service should move to, or 0. That is one that its conditions prefer, or
-// one that its failover domain prefers and that was not fit when it came.
+// one that its failover domain prefers, but whose conditions or data were not ready when it joined.
 func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 	if pl.awaitsPreferred(r) {
 		return 0
@@ -205,8 +212,10 @@ func (pl *Placer) betterNode(r *Record) cluster.NodeID {
 	if len(pl.PolicyOf(r).Prefer) > 0 {
 		service := pl.schedulerService(r)
 		best := scheduler.Place(pl.schedulerNodes(), service, pl.running()).Node
+		// Avoid a node on which the service has just failed, and one to which a move was already ruled out.
 		avoided := slices.Contains(r.BrokenNodes(), best) || r.IsPassedOver(best)
 		available := best != 0 && !avoided
+		// Rate is not nil, because the service has conditions.
 		if available && service.Rate(best, nil).Prefer > service.Rate(r.Owner, nil).Prefer {
 			return best
 		}
@@ -270,7 +279,7 @@ func (pl *Placer) PlanSyncStandby(r *Record, followers []resource.Follower) clus
 	case slices.Contains(best, service.Successor): // it cannot run the service now, but it keeps the data safe
 		return service.Successor
 	}
-	return best[0]
+	return best[0] // None of them could run the service now, but any of them keeps the data safe.
 }
 
 // placeAmong returns the one of some nodes that would get a service, or 0.

@@ -25,8 +25,8 @@ const DefaultHookLimit = 30 * time.Second
 const hookGrace = 2 * time.Second
 
 // Command is the command of a hook. It gets the guest, the event ("logoff" or
-// "logon") and the member as arguments, and in its environment SMAPID_GUEST,
-// SMAPID_EVENT, SMAPID_MEMBER and SMAPID_SYSTEM.
+// "logon") and the member (the z/VM system of an SSI cluster that runs the guest) as arguments, and in its environment
+// SMAPID_GUEST, SMAPID_EVENT, SMAPID_MEMBER and SMAPID_SYSTEM.
 type Command struct {
 	// Args is a program with its first arguments.
 	Args []string
@@ -40,7 +40,7 @@ func ParseCommand(text string) Command {
 	case strings.TrimSpace(text) == "":
 		return Command{}
 	case strings.ContainsAny(text, " \t\n$&|;<>()`\"'\\*?#~="):
-		return Command{Args: []string{"/bin/sh", "-c", text, "smapid"}}
+		return Command{Args: []string{"/bin/sh", "-c", text, "smapid"}} // The last word becomes $0.
 	}
 	return Command{Args: []string{text}}
 }
@@ -61,7 +61,8 @@ type hooks struct {
 	d *Daemon
 
 	mu sync.Mutex
-	// queues has an entry for each guest with hooks that have not ended.
+	// queues has the hooks that wait, by guest. A guest has an entry, even an empty one, exactly while a goroutine
+	// runs work for it. wg counts those goroutines.
 	queues map[string][]zvmsim.Hook
 	wg     sync.WaitGroup
 }
@@ -95,6 +96,7 @@ func (h *hooks) work(ctx context.Context, key string) {
 		if err != nil {
 			h.d.warn("%v", err)
 		}
+		// The simulated z/VM waits for the result. The ticket tells it which hook has ended.
 		h.d.server.Do(zvmsim.HookDone{Ticket: hook.Ticket, Err: err})
 	}
 }

@@ -9,9 +9,9 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// This file reads and applies the two files that say who may do what in SMAPI. Each record of the AUTHLIST grants one
-// requester one function on one target guest (an image). The NAMELIST defines lists whose names may stand in any of
-// these three fields.
+// This file reads and applies the two files that say who may do what in SMAPI, z/VM's management API. Each record of
+// the AUTHLIST grants one requester one function on one target guest (an image). The NAMELIST defines lists whose
+// names may stand in any of these three fields.
 
 // The columns of an AUTHLIST record, counted from 1, as section 4.4.3 of the manual (see docs/dev/sources.md) shows
 // them above its example. Each field is 64 characters wide; one blank stands
@@ -142,55 +142,68 @@ type List struct {
 // over line ends, up to the next tag. Other tags are skipped with their
 // values. Of two lists with one name the first counts.
 func ParseNameList(text []byte, comments bool) ([]List, []LineFault) {
-	var lists []List
-	var faults []LineFault
-	var current *List
-	inNick, inList := false, false
-	add := func(line int, name string) {
-		for i := range lists {
-			if lists[i].Name == name {
-				faults = append(faults,
-					LineFault{line, fmt.Errorf("%w: the list %s is there already", ErrNameList, name)})
-				current = &List{} // its items go nowhere
-				return
-			}
-		}
-		lists = append(lists, List{Name: name})
-		current = &lists[len(lists)-1]
-	}
+	var p nameListParser
 	for i, line := range lines(text) {
 		if comments && strings.HasPrefix(line, "*") {
 			continue
 		}
 		for _, word := range strings.Fields(line) {
-			value := word
-			if tag, rest, ok := cutTag(word); ok {
-				inNick, inList = tag == ":NICK", tag == ":LIST"
-				value = rest
-				if inNick {
-					current = nil
-				}
-				if inList && current == nil {
-					faults = append(faults,
-						LineFault{i + 1, fmt.Errorf("%w: :list. without a :nick. before it", ErrNameList)})
-				}
-			}
-			value = smapi.Upper(value)
-			if value == "" {
-				continue
-			}
-			switch {
-			case inNick && current == nil:
-				add(i+1, value)
-			case inNick:
-				faults = append(faults,
-					LineFault{i + 1, fmt.Errorf("%w: %q stands after the name of the list", ErrNameList, value)})
-			case inList && current != nil:
-				current.Items = append(current.Items, value)
+			if err := p.take(word); err != nil {
+				p.faults = append(p.faults, LineFault{Line: i + 1, Err: err})
 			}
 		}
 	}
-	return lists, faults
+	return p.lists, p.faults
+}
+
+// nameListParser is the state of ParseNameList between two words.
+type nameListParser struct {
+	lists  []List
+	faults []LineFault
+	// tag is the last tag, in upper case. The words that follow are its values.
+	tag string
+	// current is the list that gets the items. It is nil from a ":nick." until its name. It points into lists, which
+	// is safe because begin sets it again after each append.
+	current *List
+}
+
+// take reads one word, which is a value, a tag, or a tag with its first value. It returns the fault of that word.
+func (p *nameListParser) take(word string) error {
+	const nickTag, listTag = ":NICK", ":LIST"
+	value := word
+	if tag, rest, ok := cutTag(word); ok {
+		p.tag, value = tag, rest
+		if tag == nickTag {
+			p.current = nil
+		}
+		if tag == listTag && p.current == nil {
+			return fmt.Errorf("%w: :list. without a :nick. before it", ErrNameList)
+		}
+	}
+	value = smapi.Upper(value)
+	if value == "" {
+		return nil
+	}
+	switch {
+	case p.tag == nickTag && p.current == nil:
+		return p.begin(value)
+	case p.tag == nickTag:
+		return fmt.Errorf("%w: %q stands after the name of the list", ErrNameList, value)
+	case p.tag == listTag && p.current != nil:
+		p.current.Items = append(p.current.Items, value)
+	}
+	return nil
+}
+
+// begin starts a new list. If the name is taken, it fails, and the items that follow are discarded.
+func (p *nameListParser) begin(name string) error {
+	if slices.ContainsFunc(p.lists, func(l List) bool { return l.Name == name }) {
+		p.current = &List{}
+		return fmt.Errorf("%w: the list %s is there already", ErrNameList, name)
+	}
+	p.lists = append(p.lists, List{Name: name})
+	p.current = &p.lists[len(p.lists)-1]
+	return nil
 }
 
 // cutTag splits ":tag.value".
@@ -214,9 +227,9 @@ var (
 	imageCharacteristics = []string{smapi.ImageQueryDM, smapi.ImageNameQueryDM}
 )
 
-// authority is the AUTHLIST and NAMELIST of one member.
+// authority is the AUTHLIST and NAMELIST of one member, which is one z/VM system.
 type authority struct {
-	// missing says that there is no AUTHLIST at all: 104/0.
+	// missing says that there is no AUTHLIST at all. The server then refuses requests with the return code 104.
 	missing bool
 	entries []Entry
 	lists   []List
@@ -250,7 +263,7 @@ func (a *authority) functionList(name string) ([]string, bool) {
 
 // allows reports whether any entry grants the function on the target to the
 // requester. There are no entries that deny, so their order does not matter.
-// target "*", all active images, needs an entry for ALL.
+// The target "*", which means all active images, needs an entry for ALL.
 func (a *authority) allows(requester, function, target string) bool {
 	for i := range a.entries {
 		e := &a.entries[i]

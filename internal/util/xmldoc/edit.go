@@ -1,3 +1,8 @@
+// This file edits a document, and keeps the text of all that is not edited. For that, the parser has saved the source
+// text: Attr.raw is an attribute as it was written, Attr.lead the white space before it, and Element.endRaw the end
+// tag. An empty raw or endRaw makes the writer format that part itself. off is the offset in the source, and is -1 for
+// what an edit has added.
+
 package xmldoc
 
 import (
@@ -6,7 +11,7 @@ import (
 )
 
 // NewElement returns an element that is in no document yet. attrs are names
-// and values in turn.
+// and values in turn. Unlike Set, it also sets empty values, and ignores a last name without a value.
 func NewElement(name string, attrs ...string) *Element {
 	e := &Element{Name: name, off: -1}
 	for i := 0; i+1 < len(attrs); i += 2 {
@@ -28,6 +33,7 @@ func New(name string, root *Element) *Document {
 	return d
 }
 
+// adopt makes e and all elements below it a part of d.
 func (e *Element) adopt(d *Document) { e.Walk(func(x *Element) { x.doc = d }) }
 
 // SetAttr gives the attribute name the value; a new one goes to the end.
@@ -100,7 +106,7 @@ func (e *Element) Append(c *Element) *Element {
 	if at > 0 && e.Nodes[at-1].breaksLine() {
 		at-- // before the line break that precedes the end tag
 	} else {
-		e.Nodes = append(e.Nodes, text(e.indent()))
+		e.Nodes = append(e.Nodes, text(e.indent())) // The end tag gets a line of its own.
 	}
 	e.Nodes = slices.Insert(e.Nodes, at, text(indent), Node{Kind: KindElement, Element: c})
 	return c

@@ -10,7 +10,7 @@ import (
 )
 
 // Matrix says where each service may run and where it prefers to. Columns and rows
-// are in the order of cluster.conf. luci and the picture both show it.
+// are in the order of cluster.conf. The web console luci shows it, and so does the SVG picture of a cluster.
 type Matrix struct {
 	Columns []Column
 	Rows    []Row
@@ -27,6 +27,7 @@ type Column struct {
 
 // Row is a service. Name has no "service:" prefix.
 type Row struct {
+	// Domain is its failover domain, or "", and Recovery is its recovery policy.
 	Name, Domain, Recovery string
 	Autostart              bool
 	Addresses              []string
@@ -55,7 +56,7 @@ func (c Cell) String() string {
 	return "choice " + strconv.Itoa(c.Choice)
 }
 
-// NewMatrix returns the matrix of a document. It is cheaper than New.
+// NewMatrix returns the matrix of a document. It is cheaper than New, which explains the whole document.
 func NewMatrix(doc *xmldoc.Document, rules resource.Rules) *Matrix {
 	c := config.Decode(doc)
 	return matrix(c, c.Set(rules.Clone()))
@@ -66,20 +67,20 @@ func matrix(c *config.Config, set *resource.Set) *Matrix {
 	for _, n := range c.Nodes {
 		m.Columns = append(m.Columns, Column{Name: n.Name, ID: n.ID, Votes: n.Votes, Fence: fencePath(c, n)})
 	}
-	places := map[*resource.Domain][]Cell{}
+	cellsOf := map[*resource.Domain][]Cell{} // The key nil is for the services without a failover domain.
 	for _, n := range set.Tree {
 		s := settings(n)
 		d := set.Domain(s.Domain)
-		if places[d] == nil {
-			places[d] = cells(c, d)
+		if cellsOf[d] == nil {
+			cellsOf[d] = cells(c, d)
 		}
 		m.Rows = append(m.Rows, Row{Name: strings.TrimPrefix(s.ID, "service:"), Domain: s.Domain, Recovery: s.Recovery,
-			Autostart: s.Autostart, Addresses: s.Addresses, Copies: s.Copies, Cells: places[d]})
+			Autostart: s.Autostart, Addresses: s.Addresses, Copies: s.Copies, Cells: cellsOf[d]})
 	}
 	return m
 }
 
-// fencePath leaves out methods that cannot succeed because a device is missing.
+// fencePath returns Column.Fence for a node. It leaves out methods that cannot succeed because a device is missing.
 func fencePath(c *config.Config, n config.Node) (methods []string) {
 	for _, m := range n.Methods {
 		var names []string
@@ -95,6 +96,8 @@ func fencePath(c *config.Config, n config.Node) (methods []string) {
 	return methods
 }
 
+// cells returns a cell for each node, for the services of a failover domain. d is nil for those without one. In a
+// domain that is not ordered, all members share the first rank.
 func cells(c *config.Config, d *resource.Domain) []Cell {
 	choice := map[string]int{}
 	if d != nil {

@@ -33,7 +33,7 @@ import (
 // confidential values as named secrets, has every member send a test event, and changes cluster.conf last. If one of
 // these steps fails, it discards the new secrets. With Force, the members check and send nothing.
 
-// maxAlertName leaves room for the rest of the name of a secret.
+// maxAlertName bounds the name of an alert, which becomes a part of the names of its secrets.
 const maxAlertName = 40
 
 func (s AlertSpec) element() *xmldoc.Element {
@@ -66,6 +66,7 @@ func eachSecret(url, key, proxy *string, headers []config.Arg, f func(what strin
 	}
 }
 
+// findAlert returns the alert with a name. It fails only if there is none.
 func findAlert(conf *config.Config, name string) (a config.Alert, err error) {
 	for _, a := range conf.Alerts() {
 		if a.Name == name {
@@ -97,7 +98,8 @@ func (h Handlers) ListAlerts(ctx context.Context, _ rpc.None) ([]AlertInfo, erro
 	return all, nil
 }
 
-// AddAlert changes nothing unless every member can deliver a test. An alert that is already as the input says stays.
+// AddAlert adds an alert, but only if every member can deliver a test event to it. If an equal alert exists, it
+// succeeds without a change.
 func (h Handlers) AddAlert(ctx context.Context, in NewAlert) (out AlertResult, err error) {
 	if len(in.Name) > maxAlertName || !regexp.MustCompile(`^[\w-]+$`).MatchString(in.Name) {
 		return out, rpc.Errorf(rpc.Invalid, "the name of an alert has up to %d letters, digits, hyphens and "+
@@ -115,9 +117,9 @@ func (h Handlers) AddAlert(ctx context.Context, in NewAlert) (out AlertResult, e
 		return out, fmt.Errorf("the proxy in the environment: %w", err)
 	}
 	a := &addition{Handlers: h, spec: in.AlertSpec, store: clusterops.MemberSecrets{Node: h.Node.Node}}
-	check := in.Options(ctx)
-	check.Check = true
-	out.Change, err = clusterops.Change(ctx, h.Node, check, a.edit)
+	dryRun := in.Options(ctx)
+	dryRun.Check = true
+	out.Change, err = clusterops.Change(ctx, h.Node, dryRun, a.edit)
 	if err != nil {
 		return out, err
 	}
@@ -128,7 +130,7 @@ func (h Handlers) AddAlert(ctx context.Context, in NewAlert) (out AlertResult, e
 		files := AlertSpec{Name: in.Name, Program: in.Program, CA: in.CA}
 		_, err = a.try(ctx, conf, AlertTrial{AlertSpec: files, FilesOnly: true})
 	}
-	if err != nil || in.Check {
+	if err != nil || in.Check { // With Check, the caller has asked for the dry run only.
 		return out, err
 	}
 	return a.commit(ctx, conf, in.Options(ctx))
@@ -144,9 +146,9 @@ func (s AlertSpec) check() error {
 // defaultProxy returns the proxy of an alert whose input has none. A proxy of the environment becomes a part of the
 // alert: the daemons that send the events have other environments than this process, which sends the test.
 func (h Handlers) defaultProxy(conf *config.Config, in NewAlert) string {
-	old, missing := findAlert(conf, in.Name)
+	old, err := findAlert(conf, in.Name)
 	switch {
-	case missing != nil:
+	case err != nil: // The alert is new.
 		return cmp.Or(in.DefaultProxy, in.ProxyOfEnvironment(h.Node.Env.FS))
 	case old.Direct:
 		return webproxy.None
@@ -165,17 +167,10 @@ type addition struct {
 func (a *addition) commit(ctx context.Context, conf *config.Config, o api.ApplyOptions) (out AlertResult, err error) {
 	var created clusterops.NewSecrets
 	route := ""
-	if proxy, err := config.ParseProxy(a.spec.Proxy); err == nil {
+	if proxy, err := config.ParseProxy(a.spec.Proxy); err == nil { // Below, a secret's name replaces the address.
 		route = " through the proxy " + proxy.Host + ` ("--proxy none" goes around it)`
 	}
-	eachSecret(&a.spec.URL, &a.spec.Key, &a.spec.Proxy, a.spec.Headers, func(what string, value *string) {
-		_, named := secrets.Named(*value)
-		inline := !named && *value != ""
-		if inline && err == nil {
-			c := secrets.Change{Name: "alert-" + a.spec.Name + "-" + what, Value: *value, By: o.By}
-			*value, err = created.Add(ctx, a.store, c, conf.NamedSecrets())
-		}
-	})
+	err = a.storeSecrets(ctx, conf, &created, o.By)
 	if err == nil && !o.Force {
 		rpc.Progress(ctx, "Sending a test event from each node"+route+".")
 		out.Deliveries, err = a.try(ctx, conf, AlertTrial{AlertSpec: a.spec})
@@ -189,12 +184,30 @@ func (a *addition) commit(ctx context.Context, conf *config.Config, o api.ApplyO
 	return out, err
 }
 
+// storeSecrets gives each confidential value of a.spec to all members as a named secret, and replaces it by a
+// reference to that. It stops at the first error. created records the new secrets, so that the caller can discard
+// them.
+func (a *addition) storeSecrets(
+	ctx context.Context, conf *config.Config, created *clusterops.NewSecrets, by string,
+) (err error) {
+	eachSecret(&a.spec.URL, &a.spec.Key, &a.spec.Proxy, a.spec.Headers, func(what string, value *string) {
+		_, named := secrets.Named(*value)
+		inline := !named && *value != ""
+		if inline && err == nil {
+			c := secrets.Change{Name: "alert-" + a.spec.Name + "-" + what, Value: *value, By: by}
+			*value, err = created.Add(ctx, a.store, c, conf.NamedSecrets())
+		}
+	})
+	return err
+}
+
 // edit adds the alert to cluster.conf. It changes nothing if an equal alert exists, and fails if the name is taken by
 // a different one.
 func (a *addition) edit(doc *xmldoc.Document) error {
 	e := a.spec.element()
-	old, missing := findAlert(config.Decode(doc), a.spec.Name)
-	if missing != nil {
+	old, err := findAlert(config.Decode(doc), a.spec.Name)
+	isNew := err != nil
+	if isNew {
 		doc.Root.Ensure("logging").Append(e)
 	} else if !reflect.DeepEqual(a.resolved(old), a.resolved(config.AlertOf(e))) {
 		return fmt.Errorf(`alert %s already exists with other settings; run "haobox alert remove %[1]s" first`,
@@ -238,7 +251,8 @@ func delivery(name, node string, err error) Delivery {
 	return d
 }
 
-// TryAlert is a member's part in AddAlert.
+// TryAlert is a member's part in AddAlert. It checks that the alert's file exists on this node, and sends a test event
+// unless FilesOnly is set.
 func (h Handlers) TryAlert(ctx context.Context, in AlertTrial) (none rpc.None, err error) {
 	to := config.AlertOf(in.element())
 	if file := selfcheck.AlertFile(to); file != "" {
@@ -259,7 +273,7 @@ func (h Handlers) testEvent(ctx context.Context, conf *config.Config) alert.Noti
 		alert.Notification{Kind: "test", Node: node, Text: "this is a test from " + node})
 }
 
-// RemoveAlert keeps the alert's secrets, for "haobox config undo".
+// RemoveAlert removes an alert from cluster.conf. It keeps the alert's secrets, for "haobox config undo".
 func (h Handlers) RemoveAlert(ctx context.Context, in AlertRemoval) (api.Change, error) {
 	var kept []string
 	change, err := clusterops.Change(ctx, h.Node, in.Options(ctx), func(doc *xmldoc.Document) error {
@@ -279,8 +293,8 @@ func (h Handlers) RemoveAlert(ctx context.Context, in AlertRemoval) (api.Change,
 	return change, err
 }
 
-// TestAlerts fails if a delivery does. It then still returns all of them. It reads the node's file, so that it also
-// works while the cluster is stopped.
+// TestAlerts sends a test event to one alert or to all, and returns the deliveries, also if some have failed. It reads
+// the node's file, so that it also works while the cluster is stopped.
 func (h Handlers) TestAlerts(ctx context.Context, in AlertTest) (all []Delivery, err error) {
 	env := h.Node.Env
 	conf, err := localnode.ReadConfig(env, localnode.File(env), localnode.Valid)
@@ -295,7 +309,7 @@ func (h Handlers) TestAlerts(ctx context.Context, in AlertTest) (all []Delivery,
 	}
 	e := h.testEvent(ctx, conf)
 	for _, to := range conf.Alerts() {
-		if to.Name == cmp.Or(in.Name, to.Name) {
+		if in.Name == "" || to.Name == in.Name {
 			all = append(all, delivery(to.Name, e.Node, daemon.SendAlert(ctx, env, to, e)))
 		}
 	}

@@ -2,6 +2,10 @@
 
 // This file starts nodes, and waits until they and the services are running. A "page" is the status that "haobox
 // status" shows, with its list of problems. The name here ("") stands for this node.
+//
+// A job is one call of a handler. j.lead runs the steps of a long operation under the cluster's lock for such
+// operations. j.await calls a function until that returns "" or an error; any other text says what is being waited
+// for. At its time limit, it fails with errLate.
 
 package lifecycle
 
@@ -22,6 +26,9 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
+// pageSource returns the page as one node sees it. The page is nil after an error.
+type pageSource func(context.Context) (*statuspage.Page, error)
+
 // StartNode starts the cluster on one node, and waits until that is a member that fences and takes services.
 func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err error) {
 	j, err := h.newJob(ctx, in.Waiting)
@@ -31,9 +38,10 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 	if err != nil {
 		return r, err
 	}
-	if in.ConfigFrom != "" {
+	if in.ConfigFrom != "" { // The administrator has chosen whose cluster.conf counts.
 		return j.startWithChoice(ctx, in)
 	}
+	// A node that is not a member itself would not see the other one join, so it has to ask that one.
 	name, look := in.Node, j.localPage
 	if j.isHere(ctx, name) {
 		name = here
@@ -64,7 +72,7 @@ func (h Handlers) StartNode(ctx context.Context, in NodeStart) (r Result, err er
 }
 
 // awaitNode waits briefly until a node that was started has quorum, and then until it fences and takes services.
-func (j job) awaitNode(ctx context.Context, look func(context.Context) (*statuspage.Page, error), name string) error {
+func (j job) awaitNode(ctx context.Context, look pageSource, name string) error {
 	err := j.await(ctx, joinLimit+j.conf.Totem.Token, func() (string, error) {
 		page, err := look(ctx)
 		if err != nil {
@@ -109,7 +117,7 @@ func (h Handlers) Start(ctx context.Context, in ClusterRequest) (r Result, err e
 		return r, err
 	}
 	// As in StartNode, the waits must not hold the lock. The services start even if some nodes do not.
-	joined, left, err := j.awaitMembers(ctx, names, errs)
+	joined, failures, err := j.awaitMembers(ctx, names, errs)
 	if err == nil {
 		err = j.awaitNodes(ctx, j.localPage, joined...)
 	}
@@ -117,10 +125,11 @@ func (h Handlers) Start(ctx context.Context, in ClusterRequest) (r Result, err e
 		err = j.awaitServices(ctx, unlockIfLocked, &r)
 	}
 	r.Text = "The cluster and its services are running."
-	return r, errors.Join(append(left, err)...)
+	return r, errors.Join(append(failures, err)...)
 }
 
-// launchAll starts all nodes that lack something, and returns them with their errors. This node comes first.
+// launchAll starts this node and all others that are not ready. It returns their names, and for each name the error of
+// its start or nil. This node always comes first.
 func (j job) launchAll(ctx context.Context, r *Result) (names []string, errs []error) {
 	page, _ := j.localPage(ctx) // Without it, no node is known to be running.
 	names = []string{here}
@@ -135,10 +144,10 @@ func (j job) launchAll(ctx context.Context, r *Result) (names []string, errs []e
 }
 
 // awaitMembers returns those of some nodes that have joined, and why the others have not. errs are the errors of
-// their starts: somebody else may have started such a node. It fails without quorum.
+// their starts. It also waits for a node with an error, because somebody else may start that. It fails without quorum.
 func (j job) awaitMembers(
 	ctx context.Context, names []string, errs []error,
-) (joined []string, left []error, err error) {
+) (joined []string, failures []error, err error) {
 	var page *statuspage.Page
 	err = j.await(ctx, joinLimit+j.conf.Totem.Token, func() (what string, err error) {
 		page, err = j.localPage(ctx)
@@ -161,9 +170,10 @@ func (j job) awaitMembers(
 		case rowOf(page, name).State == "online":
 			joined = append(joined, name)
 		case errs[i] != nil:
-			left = append(left, errs[i])
+			failures = append(failures, errs[i])
 		default:
-			left = append(left, fmt.Errorf(`%s has not joined: "haobox doctor" there shows why`, nameOf(name)))
+			failures = append(failures,
+				fmt.Errorf(`%s has not joined: "haobox doctor" there shows why`, nameOf(name)))
 		}
 	}
 	if !page.Quorate {
@@ -171,9 +181,9 @@ func (j job) awaitMembers(
 		if detailed, err := status.Page(ctx, j.Env, thorough); err == nil && !detailed.Quorate {
 			page = detailed // It knows whether the missing nodes are alive.
 		}
-		return nil, left, errors.New(absence(page, here))
+		return nil, failures, errors.New(absence(page, here))
 	}
-	return joined, left, nil
+	return joined, failures, nil
 }
 
 // launch has systemd start the cluster on a node, now and at each boot.
@@ -218,7 +228,7 @@ func absence(page *statuspage.Page, name string) string {
 	switch {
 	case online && page.Quorate:
 		return ""
-	case !online && page.Cluster != "":
+	case !online && page.Cluster != "": // A page without the name of a cluster says nothing about its members.
 		return nameOf(name) + ` has not joined; "haobox doctor" there shows why`
 	}
 	return problemOf(page, statuspage.KindStaysOut, statuspage.KindEngineDown, statuspage.KindNoQuorum)
@@ -247,6 +257,7 @@ func (j job) whyNotReady(page *statuspage.Page, name string) string {
 		return why
 	}
 	row := rowOf(page, name)
+	// A page is complete once rgmanager has said which nodes and services there are.
 	noRGManager := !page.Complete || slices.ContainsFunc(page.Problems, func(p api.Problem) bool {
 		return p.Kind == statuspage.KindRGManagerDown && p.Object == row.Name
 	})
@@ -258,9 +269,7 @@ func (j job) whyNotReady(page *statuspage.Page, name string) string {
 }
 
 // awaitNodes waits until nodes fence and take services.
-func (j job) awaitNodes(
-	ctx context.Context, look func(context.Context) (*statuspage.Page, error), names ...string,
-) error {
+func (j job) awaitNodes(ctx context.Context, look pageSource, names ...string) error {
 	return j.await(ctx, j.limit, func() (what string, _ error) {
 		page, _ := look(ctx) // After an error, page is nil, and counts as not ready.
 		for i := 0; what == "" && i < len(names); i++ {
@@ -354,12 +363,12 @@ func isAsWanted(st *api.Status, x api.Service) bool {
 	case api.ServiceStarted:
 		return verify.Check(&x).State == verify.Passed
 	case api.ServiceDisabled:
-		return !x.Failures.Disabled
+		return !x.Failures.Disabled // A person has disabled it, and not the recovery from a failure.
 	}
 	if x.State != api.ServiceStopped {
 		return false
 	}
-	if x.Wait.For == api.WaitForVacancy {
+	if x.Wait.For == api.WaitForVacancy { // It is a spare instance of a clone.
 		return true
 	}
 	home := st.Node(x.InstanceOn)

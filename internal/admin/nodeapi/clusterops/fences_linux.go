@@ -21,7 +21,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// CheckFencing fails unless all devices work. It then still returns their answers.
+// CheckFencing proves the fencing of one node or of all, and returns a row for each of their fence devices. If a
+// device does not work, it returns the rows together with an error.
 func (h Handlers) CheckFencing(ctx context.Context, in FenceCheck) (FenceList, error) {
 	conf, err := h.Node.ConfigWith(ctx, in.Node)
 	if err != nil {
@@ -32,25 +33,30 @@ func (h Handlers) CheckFencing(ctx context.Context, in FenceCheck) (FenceList, e
 	if err != nil {
 		return FenceList{}, err
 	}
-	var faulty []string
-	rows, remedy := FenceRows(conf, proofs, in.Node), ""
+	var faulty []string // The rows of a node are adjacent, so Compact below leaves each node once.
+	rows, firstRemedy := FenceRows(conf, proofs, in.Node), ""
 	for i, row := range rows {
-		why, known := api.Diagnose(row.Device, row.Detail)
+		why, remedy := api.Diagnose(row.Device, row.Detail)
 		rows[i].Detail = why
-		remedy = cmp.Or(remedy, known)
-		works := slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
-			s.SelfChecked = false // No other member runs that could ask.
-			return s.Name == row.Node && s.Proven()
-		})
-		if !works || row.State == FenceFailed {
+		firstRemedy = cmp.Or(firstRemedy, remedy)
+		if !passesFenceCheck(proofs, row.Node) || row.State == FenceFailed {
 			faulty = append(faulty, row.Node)
 		}
 	}
 	if faulty != nil {
 		err = fmt.Errorf("the fencing of %s has a problem: %s", strings.Join(slices.Compact(faulty), ", "),
-			cmp.Or(remedy, `fix the device, or its entry with "haobox fence set"`))
+			cmp.Or(firstRemedy, `fix the device, or its entry with "haobox fence set"`))
 	}
 	return FenceList{rows}, err
+}
+
+// passesFenceCheck reports whether a node has a valid proof. Unlike ProofStatus.Proven, it accepts one that the node
+// has made about itself, because ProveFencing falls back on that if no other member can ask.
+func passesFenceCheck(proofs []api.ProofStatus, node string) bool {
+	return slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
+		s.SelfChecked = false // s is a copy.
+		return s.Name == node && s.Proven()
+	})
 }
 
 // ProveFencing asks the fence devices now about a node, or with "" about all, and returns the proofs. It has another
@@ -92,13 +98,14 @@ func (l Local) ProveFencing(ctx context.Context, node string, insist bool) ([]ap
 	return askProofs(ctx, env)
 }
 
-// These times are our choice. A message reaches all members within milliseconds, unless one has no processor.
+// These times are our choice. A message reaches all members within milliseconds, unless one gets no processor time.
 const (
 	deliveryLimit = 5 * time.Second
 	deliveryPause = 20 * time.Millisecond
 )
 
-// awaitAnswers waits until this node's fenced has the answers about a node that another member has just recorded.
+// awaitAnswers waits until this node's fenced has the answers about a node that another member has just recorded. want
+// is nil if that member has not sent them; there is nothing to wait for then.
 func awaitAnswers(ctx context.Context, env platform.Env, node string, want []api.DeviceAnswer) {
 	if want == nil {
 		return
@@ -127,12 +134,12 @@ type MemberProofs struct {
 	Proofs []api.ProofStatus `json:"proofs,omitempty"`
 }
 
-// ProveForMember is how a member has its own fencing proven.
+// ProveForMember is the operation with which a member asks another one to test that it could fence the caller.
 var ProveForMember = rpc.Operation[ondemand.ProofOrder, MemberProofs]{
 	Name: "member.prove", Summary: "Prove that this node could fence others.", Permission: access.Root,
 }
 
-// ProveForMember is the handler of ProveForMember.
+// ProveForMember asks the fence devices about the nodes of the order, and returns the proofs that this node has then.
 func (h Handlers) ProveForMember(ctx context.Context, order ondemand.ProofOrder) (out MemberProofs, err error) {
 	conf, err := localnode.RunningConfig(h.Node.Env)
 	if err == nil {

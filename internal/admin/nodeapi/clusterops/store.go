@@ -11,7 +11,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// StoreConfig takes the place of ApplyConfig where no daemon could carry out a change.
+// StoreConfig is the operation that changes cluster.conf on a node where the cluster is stopped. A running cluster
+// needs ApplyConfig instead, which has the daemons of all members activate the file.
 var StoreConfig = rpc.Operation[StoreRequest, rpc.None]{
 	Name: "config.store", Permission: access.Configure, Limit: ReadLimit,
 	Summary: "Replace the cluster.conf of one node on which the cluster is stopped.",
@@ -19,8 +20,10 @@ var StoreConfig = rpc.Operation[StoreRequest, rpc.None]{
 
 // StoreRequest is the input of StoreConfig.
 type StoreRequest struct {
+	// XML is the new cluster.conf.
 	XML XML `json:"xml"`
-	// Replaces is the version that the node must have. With 0, it may have any that is not newer.
+	// Replaces is the config_version that the node's present file must have. With 0, that file may have any version
+	// that is not higher than the new one.
 	Replaces int `json:"replaces,omitempty"`
 }
 
@@ -33,6 +36,7 @@ func (h Handlers) StoreConfig(ctx context.Context, in StoreRequest) (none rpc.No
 	if err != nil {
 		return none, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
+	// This question only finds out whether fenced is running. Any result but "not running" counts as running.
 	if _, err := api.NewClient(h.Node.Env.FS).FenceDomain(ctx); !api.IsNotRunning(err) {
 		return none, errors.New("the cluster is not stopped on this node; apply the change when the node is a member")
 	}

@@ -31,7 +31,8 @@ var errStays = errors.New("stays in cluster.conf")
 type addition struct {
 	// Added has the name and the address of the node, from the moment at which cluster.conf may have them.
 	Added *setup.Entry `json:"added,omitempty"`
-	// Votes are what setup.Withdraw needs.
+	// Votes is set only for a cluster of two nodes that did without two_node. setup.Withdraw restores them, because
+	// the removal of the third node would otherwise turn two_node on.
 	Votes *edit.Votes `json:"votes,omitempty"`
 	// CA is what was appended to [config.FenceCAFile] for the node.
 	CA []byte `json:"ca,omitempty"`
@@ -58,8 +59,9 @@ var Adding = longop.Kind[addition]{
 	},
 }
 
-// add brings an entry into force, and withdraws it unless arrive succeeds. ctx is that of the guest's call, so the
-// test of the fencing ends if the guest hangs up. The step has its own context, which outlasts the call.
+// add brings an entry into force, and withdraws it unless arrive succeeds, which waits for the new node to join. ctx
+// is that of the guest's call, so the test of the fencing ends if the guest hangs up. The step has its own context,
+// which outlasts the call.
 func (v *visit) add(ctx context.Context, e setup.Entry, arrive func(context.Context) error) error {
 	if !v.guest.New {
 		return fmt.Errorf("the token is for node %s with its existing settings in cluster.conf", v.guest.Node)
@@ -67,20 +69,24 @@ func (v *visit) add(ctx context.Context, e setup.Entry, arrive func(context.Cont
 	name := trust.Clean(e.Name)
 	_, err := Adding.Start(ctx, v.Local, "the join of "+name, func(_ context.Context, a *addition) error {
 		a.By, a.Force, a.arrive = v.guest.By, v.guest.Force, arrive
-		a.add = func(step context.Context) error {
-			// The edit may run more than once, so it first resets what an earlier run has noted.
-			return a.change(step, "haobox join "+name, func(doc *xmldoc.Document) error {
-				a.Added, a.Votes = nil, setup.OwnVotes(config.Decode(doc))
-				if err := v.addTo(ctx, doc, e, a); err != nil {
-					return err
-				}
-				a.Added = &setup.Entry{Name: e.Name, Address: e.Address}
-				return a.run.Save(step)
-			})
-		}
+		a.add = func(step context.Context) error { return v.addEntry(ctx, step, e, a) }
 		return nil
 	})
 	return err
+}
+
+// addEntry is the step that changes cluster.conf. call and step are the two contexts that add describes. It saves what
+// it is about to add before the change takes effect, so that a later leader can withdraw it.
+func (v *visit) addEntry(call, step context.Context, e setup.Entry, a *addition) error {
+	return a.change(step, "haobox join "+trust.Clean(e.Name), func(doc *xmldoc.Document) error {
+		// The edit may run more than once, so it first resets what an earlier run has noted.
+		a.Added, a.Votes = nil, setup.OwnVotes(config.Decode(doc))
+		if err := v.addTo(call, doc, e, a); err != nil {
+			return err
+		}
+		a.Added = &setup.Entry{Name: e.Name, Address: e.Address}
+		return a.run.Save(step)
+	})
 }
 
 // addTo puts an entry into a document, tries its fencing, and stores its passwords and certificates.
@@ -98,14 +104,17 @@ func (v *visit) addTo(ctx context.Context, doc *xmldoc.Document, e setup.Entry, 
 	if err != nil {
 		return fmt.Errorf("read the certificates of %s: %w", trust.Clean(e.Name), err)
 	}
-	err = setup.Try(ctx, v.Env, f, e.Name)
+	// The test uses f, so nothing has to be stored before it has passed.
+	if err := setup.Try(ctx, v.Env, f, e.Name); err != nil {
+		return err
+	}
 	for name, value := range passwords {
-		if err == nil {
-			_, _, err = daemon.ChangeSecret(ctx, v.Node, secrets.Change{Name: name, Value: value})
+		if _, _, err := daemon.ChangeSecret(ctx, v.Node, secrets.Change{Name: name, Value: value}); err != nil {
+			return err
 		}
 	}
-	if err != nil || newCA == nil {
-		return err
+	if newCA == nil {
+		return nil
 	}
 	a.CA = newCA
 	return daemon.DistributeSecret(ctx, v.Node,
@@ -115,7 +124,7 @@ func (v *visit) addTo(ctx context.Context, doc *xmldoc.Document, e setup.Entry, 
 // settle waits for the node, and then gives the watchdogs the timeout for the new number of nodes. The node has joined
 // even if that fails, and status names each qdiskd that still needs a restart.
 func (a *addition) settle(ctx context.Context) error {
-	if a.arrive == nil {
+	if a.arrive == nil { // This is a later leader.
 		return nil
 	}
 	if err := a.arrive(ctx); err != nil {
@@ -136,7 +145,7 @@ func (a *addition) withdraw(ctx context.Context) error {
 	}
 	laterLeader := a.arrive == nil
 	if laterLeader && awaitMember(ctx, a.run.Node.Env, a.Added.Name) == nil {
-		return nil
+		return nil // The node has joined after all, so its entry stays.
 	}
 	name := a.Added.Name
 	err := a.change(ctx, "haobox join: "+name+" did not join", func(doc *xmldoc.Document) error {
@@ -163,6 +172,7 @@ func (a *addition) distrust(ctx context.Context) {
 	}
 }
 
+// change edits cluster.conf with amend, and activates the result on all members.
 func (a *addition) change(ctx context.Context, reason string, amend func(*xmldoc.Document) error) error {
 	// An activation that is cut off would leave the members with different files.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), changeLimit)

@@ -1,4 +1,6 @@
-// This file has the questions that a console puts to one node: its cluster.conf, log, daemons and resource types.
+// This file has the questions that a console puts to ricci, the management agent of one node: its cluster.conf, log,
+// daemons and resource types. A question names a module of ricci and a function, and the answer is a list of named
+// variables. Its size is checked against limits, so that one node cannot exhaust the console's memory.
 
 package client
 
@@ -19,7 +21,8 @@ import (
 
 // Config returns the node's cluster.conf, or nil if it has none.
 func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
-	// This is a call and not an ask, so that an edit does not have to wait behind the questions of pages.
+	// c.ask and c.call have separate queues. This uses the one for changes, so that an edit does not have to wait
+	// behind the questions that fill the console's pages.
 	vars, err := c.call(ctx, askLimit, ricci.Run("cluster", "get_cluster.conf"))
 	if hasCode(err, ricci.CodeNoConfig) {
 		return nil, nil
@@ -34,6 +37,7 @@ func (c *Client) Config(ctx context.Context) (*xmldoc.Document, error) {
 	for _, list := range e.ChildrenNamed("clusternodes") {
 		nodes += len(list.Elements())
 	}
+	// Refuse the file of another cluster, and one with too many nodes.
 	if err := c.checkCluster(e.Get("name"), nodes); err != nil {
 		return nil, c.withAddress(err)
 	}
@@ -65,28 +69,33 @@ type Log struct {
 	LeftOut []string
 }
 
-// LogWords and LogLeftOut are haobox's own variables of ricci's log/get: the words that
-// each line must have, and Log.LeftOut.
+// These are the variables that haobox adds to the function get of ricci's module log.
 const (
-	LogWords   = "haobox_words"
+	// LogWords is an argument. It has the words that each line must contain.
+	LogWords = "haobox_words"
+	// LogLeftOut is a result, which becomes Log.LeftOut.
 	LogLeftOut = "haobox_left_out"
 )
 
-// Log returns the lines within age that have each of the words. The ricci of RHEL 6 ignores the
-// words, and gives whole seconds.
+// Log returns the lines that are at most age old and contain all of the words. The ricci of RHEL 6 ignores the words,
+// and its times have only whole seconds.
 func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log Log, err error) {
-	const maxClauses, maxClause = 32, 300 // clauses; bytes
+	const (
+		maxReasons   = 32 // in Log.LeftOut
+		maxTextBytes = 300
+	)
 	vars, err := c.ask(ctx, "log", "get", ricci.Int("age", int(age.Seconds())), ricci.Strings("tags", "cluster"),
-		ricci.String(LogWords, fold.Short(words, maxClause)))
+		ricci.String(LogWords, fold.Short(words, maxTextBytes)))
 	if err != nil {
 		return log, err
 	}
+	// This shortens long lines in place, and fails if all lines together still take too much memory.
 	if err := c.budget("log").fit(vars.Elements("log_entries")); err != nil {
 		return log, c.withAddress(err)
 	}
 	for _, text := range vars.Strings(LogLeftOut) {
-		if len(log.LeftOut) < maxClauses {
-			log.LeftOut = append(log.LeftOut, fold.Short(text, maxClause))
+		if len(log.LeftOut) < maxReasons {
+			log.LeftOut = append(log.LeftOut, fold.Short(text, maxTextBytes))
 		}
 	}
 	now := c.Clock.Now()
@@ -96,7 +105,7 @@ func (c *Client) Log(ctx context.Context, age time.Duration, words string) (log 
 			seconds, _ := strconv.Atoi(e.Get("age"))
 			at = now.Add(-time.Duration(seconds) * time.Second).Truncate(time.Second)
 		}
-		log.Lines = append(log.Lines, LogLine{at, e.Get("domain"), e.Get("msg")})
+		log.Lines = append(log.Lines, LogLine{Time: at, Program: e.Get("domain"), Text: e.Get("msg")})
 	}
 	return log, nil
 }
@@ -111,17 +120,23 @@ type Daemon struct {
 // Daemons lists the cluster daemons of the node.
 func (c *Client) Daemons(ctx context.Context) (all []Daemon, err error) {
 	vars, err := c.ask(ctx, "service", "list", ricci.Bool("description", true))
+	if err != nil {
+		return nil, err
+	}
 	for _, e := range vars.Elements("services") {
 		// The description is the systemd unit. It is empty for an init script that no daemon has replaced.
 		if e.Name == "service" && e.Get("description") != "" {
-			all = append(all, Daemon{e.Get("name"), e.Get("running") == "true", e.Get("enabled") == "true"})
+			all = append(all, Daemon{
+				Name: e.Get("name"), Running: e.Get("running") == "true", Enabled: e.Get("enabled") == "true",
+			})
 		}
 	}
-	return all, err
+	return all, nil
 }
 
-// Rules returns our resource types, and those that are installed on the node. It leaves out an agent whose metadata is
-// invalid or too large. From a node that is too old to list its agents, it returns only ours.
+// Rules returns the built-in resource types, and those that are installed on the node. It leaves out an agent whose
+// metadata is invalid or too large. From a node that is too old to list its agents, it returns only the built-in
+// types.
 func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
 	metadata, err := Ask(ctx, c, nodeview.ResourceAgents, rpc.None{})
 	if err != nil && !errors.Is(err, ErrUnsupported) {
@@ -132,7 +147,7 @@ func (c *Client) Rules(ctx context.Context) (resource.Rules, error) {
 		if len(text) > maxMetadata || len(rules) >= maxRules {
 			continue // its resources are edited like those of an unknown type
 		}
-		r, _, err := resource.ParseRule(program, []byte(text))
+		r, _, err := resource.ParseRule(program, []byte(text)) // The console does not show the parser's messages.
 		if err == nil && len(r.Params)+len(r.Actions)+len(r.Children) <= maxRuleEntries {
 			rules.Add(r)
 		}

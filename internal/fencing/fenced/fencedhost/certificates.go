@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file watches the certificates of the fence devices, so that one that expires is reported before a fencing needs
-// it. It also keeps their addresses known, for a time without a name server.
+// it. As a side effect, each inspection saves the addresses of the devices, for a time without a name server.
 
 package fencedhost
 
@@ -17,7 +17,7 @@ import (
 )
 
 // inspectEvery is how often each node connects to the fence devices without a login. inspectAgain takes its place
-// while a certificate is a problem or a server was not reached, so that the repair shows soon. Ours.
+// while a certificate is a problem or a server was not reached, so that the repair shows soon. Our choice.
 const (
 	inspectEvery = time.Hour
 	inspectAgain = time.Minute
@@ -27,7 +27,7 @@ const (
 type certificateWatch struct {
 	// known is nil before the first inspection.
 	known atomic.Pointer[[]selfcheck.Certificate]
-	// due holds the request for the next inspection.
+	// due holds the request for the next inspection. It has room for one, so further requests merge with that.
 	due chan struct{}
 }
 
@@ -46,7 +46,8 @@ func (w *certificateWatch) request() {
 	}
 }
 
-// store keeps the result of an inspection. For a server that was not reached, the last result stands.
+// store keeps the result of an inspection. For a server that was not reached, Expires is zero, and the last result is
+// kept.
 func (w *certificateWatch) store(found []selfcheck.Certificate) {
 	found, before := slices.Clone(found), w.all()
 	for i, c := range found {
@@ -58,17 +59,18 @@ func (w *certificateWatch) store(found []selfcheck.Certificate) {
 	w.known.Store(&found)
 }
 
-// certificateProblems returns those of this node's report. Any goroutine may call it.
+// certificateProblems returns the problems with the certificates, for this node's report. Any goroutine may call it.
 func (h *daemonHost) certificateProblems() []api.Problem {
 	return selfcheck.Certificates(h.Now(), h.certificates.all())
 }
 
 // inspectDevices inspects the fence devices until the daemon ends. When a certificate stops or starts to work, the
-// proofs of fencing are no longer true.
+// earlier tests of the fence devices (their proofs) are out of date, so it has the core repeat them.
 func (h *daemonHost) inspectDevices() {
+	const allDevices = ""
 	wasInvalid := false
 	for h.ctx.Err() == nil {
-		found := h.opts.Drivers.Inspect(h.ctx, h.agentEnv, h.d.Conf(), "")
+		found := h.opts.Drivers.Inspect(h.ctx, h.agentEnv, h.d.Conf(), allDevices)
 		h.certificates.store(found)
 		problems, pause := h.certificateProblems(), inspectEvery
 		unreached := func(c selfcheck.Certificate) bool { return c.Expires.IsZero() }

@@ -22,13 +22,14 @@ import (
 const (
 	// proofFile keeps the last proof of each node.
 	proofFile = "/var/lib/haobox/fence_proofs.json"
-	// proofPollEvery is how often a check's request looks whether its proof has reached all nodes. Ours.
+	// proofPollEvery is how often awaitProofDelivery asks whether a proof has reached all nodes. Our choice.
 	proofPollEvery = 10 * time.Millisecond
 )
 
 var _ fenced.Prover = (*daemonHost)(nil)
 
-// routineAgents runs agents for questions that no person has ordered, within the budget of logins.
+// routineAgents returns the runner for the questions that no person has ordered. It sends a password only when
+// fenced gives it a turn, so that the nodes together cannot lock the account with a wrong one.
 func (h *daemonHost) routineAgents() fenceexec.Runner {
 	return fenceexec.Runner{
 		Env: h.agentEnv, CheckAgent: h.identity.checkAgent,
@@ -36,7 +37,8 @@ func (h *daemonHost) routineAgents() fenceexec.Runner {
 	}
 }
 
-// AskStatus runs an agent for a proof. It makes the host a [fenced.Prover].
+// AskStatus runs an agent for a proof. It makes the host a [fenced.Prover]. It returns at once, and ended is later
+// called in the daemon's event loop, also after kill.
 func (h *daemonHost) AskStatus(agent method.Start, ended func(method.Ended)) (kill func()) {
 	ctx, cancel := context.WithCancel(h.ctx)
 	go func() {
@@ -59,26 +61,38 @@ func (h *daemonHost) loadProofs() {
 	}
 }
 
-// takeProof serves fence_check and fence_node. For a check it answers when all nodes have
-// the proof, or after saveLimit. After fence_node the ring stands still, so nobody waits.
+// takeProof takes a proof that fence_check or fence_node has made, and has the core send it to all nodes. fence_check
+// sets in.Wait, to get its answer only when they have it. fence_node does not, because corosync delivers nothing
+// until it has noticed that the fenced node is gone.
 func (h *daemonHost) takeProof(ctx context.Context, in *api.ProofRequest) (any, error) {
-	refused := h.identity.check().Err()
-	if refused != nil {
-		return nil, unixhttp.Refuse(http.StatusConflict, refused)
+	if err := h.identity.check().Err(); err != nil {
+		return nil, unixhttp.Refuse(http.StatusConflict, err)
 	}
+	var refused error
 	err := h.inLoop(ctx, func() {
-		refused = h.Core().CheckProof()
+		refused = h.Core().CheckProof() // It says why the core is going to ignore the proof, if it is.
 		h.Step(fencing.Proved{Proof: in.Proof})
 	})
 	if err != nil {
 		return nil, err
 	}
-	for inFlight, left := in.Wait, saveLimit; inFlight && left > 0; left -= proofPollEvery {
+	if in.Wait {
+		if err := h.awaitProofDelivery(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return nil, unixhttp.Refuse(http.StatusConflict, refused) // This is nil if refused is.
+}
+
+// awaitProofDelivery waits until the proofs of this node have reached all nodes. It gives up after saveLimit, which is
+// not an error.
+func (h *daemonHost) awaitProofDelivery(ctx context.Context) error {
+	for inFlight, left := true, saveLimit; inFlight && left > 0; left -= proofPollEvery {
 		sleepErr := h.d.Env.Clock.Sleep(ctx, proofPollEvery)
 		loopErr := h.inLoop(ctx, func() { inFlight = h.Core().ProofInFlight() })
 		if sleepErr != nil || loopErr != nil {
-			return nil, errors.Join(sleepErr, loopErr)
+			return errors.Join(sleepErr, loopErr)
 		}
 	}
-	return nil, unixhttp.Refuse(http.StatusConflict, refused)
+	return nil
 }

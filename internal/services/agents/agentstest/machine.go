@@ -32,13 +32,7 @@ func NewFakeMachine(t *testing.T) FakeMachine {
 // File writes an executable file, and makes its folder.
 func (m FakeMachine) File(name, text string) {
 	m.T.Helper()
-	name = filepath.Join(m.Env.Root, name)
-	if err := os.MkdirAll(filepath.Dir(name), 0o755); err != nil {
-		m.T.Fatal(err)
-	}
-	if err := platformtest.WriteFile(name, text, 0o755); err != nil {
-		m.T.Fatal(err)
-	}
+	Write(m.T, m.Env, name, text)
 }
 
 // Read returns the text of a file that must exist.
@@ -54,6 +48,8 @@ func (m FakeMachine) Read(name string) string {
 // AddProcess makes a process; state is that of proc_pid_stat(5).
 func (m FakeMachine) AddProcess(pid int, exe, state string, group int) {
 	m.T.Helper()
+	// The name "x) y" tests that parsers cope with a parenthesis in it. The parent is 1, the process group and the
+	// session are both group, and the start time is 4711.
 	m.File(agents.ProcFile(pid, "stat"),
 		fmt.Sprintf("%d (x) y) %s 1 %d %d 0 -1 0 0 0 0 0 0 0 0 0 20 0 1 0 4711 0\n", pid, state, group, group))
 	m.File(agents.ProcFile(pid, "comm"), "x\n")
@@ -70,7 +66,7 @@ func (m FakeMachine) EndProcess(pid int) {
 	}
 }
 
-// Killer is a Kill after which the process is gone if the signal ends it.
+// Killer returns a fake of kill(2). It removes the process for one of the signals in obeys, and ignores all others.
 func (m FakeMachine) Killer(obeys ...int) agents.Kill {
 	return func(pid, signal int) error {
 		if slices.Contains(obeys, signal) {
@@ -80,7 +76,8 @@ func (m FakeMachine) Killer(obeys ...int) agents.Kill {
 	}
 }
 
-// Run runs an agent's program and returns its status and what it printed.
+// Run runs an agent as a program would be run, for a resource named ZHA-WEB with the parameters "name=value". It
+// returns the exit status and what the agent has printed.
 func (m FakeMachine) Run(a *agents.Agent, action string, params ...string) (int, string) {
 	m.T.Helper()
 	var out platformtest.Buffer
@@ -113,7 +110,8 @@ func Write(t *testing.T, env *platformtest.Env, name, text string) {
 	}
 }
 
-// Do runs an action of an agent with parameters "name=value".
+// Do runs an action of an agent with the parameters "name=value", and returns its exit status. Unlike FakeMachine.Run,
+// it builds the call itself, so that a test can choose the dialect and the depth of a check.
 func Do(
 	t *testing.T, env *platformtest.Env, a *agents.Agent, d agents.Dialect, action string, depth int, params ...string,
 ) int {
@@ -140,16 +138,25 @@ func CommandLines(calls [][]string) string {
 	return strings.Join(out, "\n")
 }
 
-// EnvWithMounts is a machine with that mount table and programs that say what they
-// were asked.
+// EnvWithMounts returns a machine with the mount table mountinfo. It has fakes of mount, umount and the given
+// programs, which succeed, and whose calls env.Runner records. The fake of mount also adds its mount to the table.
 func EnvWithMounts(t *testing.T, mountinfo string, programs ...string) *platformtest.Env {
 	t.Helper()
 	env := platformtest.NewEnv(t)
 	Write(t, env, "proc/self/mountinfo", mountinfo)
-	env.Runner.Programs = map[string]platformtest.Program{"exe": {Do: func(
-		ctx context.Context, cmd platform.Cmd,
-	) (platform.Result, error) {
-		// The agent's own child is real (see TestMain). It finds an empty folder where the table has a mount.
+	env.Runner.Programs = map[string]platformtest.Program{"exe": realAgentChild(t)} // An agent runs /proc/self/exe.
+	for _, p := range append(programs, "mount", "umount") {
+		env.Runner.Programs[p] = platformtest.Program{}
+		Write(t, env, "sbin/"+p, "x")
+	}
+	env.Runner.Programs["mount"] = fakeMount(env)
+	return env
+}
+
+// realAgentChild really runs the child that an agent starts of its own program; see Main. The child gets a root of its
+// own, with an empty folder at the mount point.
+func realAgentChild(t *testing.T) platformtest.Program {
+	return platformtest.Program{Do: func(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 		root := t.TempDir()
 		for _, v := range cmd.Env {
 			if point, ok := strings.CutPrefix(v, "OCF_RESKEY_mountpoint="); ok {
@@ -160,21 +167,19 @@ func EnvWithMounts(t *testing.T, mountinfo string, programs ...string) *platform
 		}
 		cmd.Env = append(cmd.Env, agents.RootVariable+"="+root)
 		return proc.Runner{}.Run(ctx, cmd)
-	}}}
-	for _, p := range append(programs, "mount", "umount") {
-		env.Runner.Programs[p] = platformtest.Program{}
-		Write(t, env, "sbin/"+p, "x")
-	}
-	env.Runner.Programs["mount"] = platformtest.Program{Do: func(
-		_ context.Context, cmd platform.Cmd,
-	) (platform.Result, error) {
+	}}
+}
+
+// fakeMount is a mount(8) that only adds a line to the mount table of env, except for a bind mount.
+func fakeMount(env *platformtest.Env) platformtest.Program {
+	return platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
 		const table = "/proc/self/mountinfo"
 		text, err := env.FS.ReadFile(table)
 		if n := len(cmd.Args); err == nil && cmd.Args[1] != "--bind" {
-			line := "99 1 0:99 / " + cmd.Args[n-1] + " rw - auto " + cmd.Args[n-2] + " rw\n"
+			device, point := cmd.Args[n-2], cmd.Args[n-1]
+			line := "99 1 0:99 / " + point + " rw - auto " + device + " rw\n"
 			err = env.FS.WriteFile(table, append(text, line...), 0o644)
 		}
 		return platform.Result{}, err
 	}}
-	return env
 }

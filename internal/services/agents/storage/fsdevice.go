@@ -18,10 +18,13 @@ import (
 // This file finds the device of a file system. A start goes by the name in the
 // configuration. Checks and stops go by what the start has mounted, because a name can
 // lead to another disk later.
+//
+// A mounter is the agent of one resource type, which its field kind names: fs, clusterfs or netfs. A "tag" is a label
+// or a UUID. Where a function has the parameter missing, that is the agent's exit status if the device does not exist.
 
 const (
-	// scanLimit bounds a scan of all disks for a label. Our choice: one disk that has lost its paths holds the look
-	// forever, and a starved guest has needed more than 10 seconds.
+	// scanLimit bounds a scan of all disks for a label. Our choice: a disk that has lost its paths blocks the scan
+	// forever, and a guest that was short of processor time has needed more than 10 seconds.
 	scanLimit = 30 * time.Second
 	// sysBlock has a folder for each disk and partition, sysfs(5).
 	sysBlock = "/sys/class/block/"
@@ -68,6 +71,7 @@ func splitTag(name string) (key, value, link string) {
 			return key, value, folder + strings.NewReplacer("/", `\x2f`, " ", `\x20`, `\`, `\x5c`).Replace(value)
 		}
 		if value, ok := strings.CutPrefix(name, folder); ok {
+			// udev writes a special character as \xNN. That is turned into %NN, which PathUnescape can decode.
 			if plain, err := url.PathUnescape(strings.NewReplacer("%", "%25", `\x`, "%").Replace(value)); err == nil {
 				value = plain
 			}
@@ -77,7 +81,7 @@ func splitTag(name string) (key, value, link string) {
 	return "", "", ""
 }
 
-// findDisks lists all that has the configured name. missing is the status if nothing has it.
+// findDisks lists all devices that have the configured name. Without an error, there is at least one.
 //
 // For a label or UUID, a scan by blkid decides. A device that only udev knows by that name is added if the scan is not
 // reliable, or if the device cannot be read. Otherwise udev's information is out of date.
@@ -92,7 +96,7 @@ func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]
 		return []disk{{name: name, path: real}}, checkBlockDevice(c, real, missing)
 	}
 	found, err := scanDisks(ctx, c, key+"="+value)
-	if platform.Unknown(err) {
+	if platform.Unknown(err) { // The scan has not answered, or could not be started for now, so nothing is known.
 		return nil, err
 	}
 	if err != nil {
@@ -108,7 +112,7 @@ func (m mounter) findDisks(ctx context.Context, c *agents.Call, missing int) ([]
 			found = append(found, disk{name: d, path: d})
 			continue
 		}
-		if len(found) == 0 {
+		if len(found) == 0 { // An unreadable disk is added only to make another one ambiguous.
 			continue
 		}
 		// blkid skips a disk that has lost its paths. Then the one that it has found may be the copy. A read
@@ -145,8 +149,8 @@ func checkBlockDevice(c *agents.Call, file string, missing int) error {
 	return nil
 }
 
-// scanDisks reads all disks, and lists those with a tag. udev's link names only one of them,
-// and the cache of libblkid believes for two seconds that a device is what it was.
+// scanDisks reads all disks, and lists those with a tag. udev's link would name only one of them.
+// The scan bypasses the cache of libblkid, which trusts an entry for two seconds.
 func scanDisks(ctx context.Context, c *agents.Call, tag string) ([]disk, error) {
 	const noMatch = 2 // blkid(8), "Exit status"
 	o, err := c.Exec(ctx, scanLimit, "blkid", "-c", "/dev/null", "-o", "export", "-t", tag)
@@ -178,6 +182,7 @@ func udevDevices(c *agents.Call, link string) (found []string) {
 		found = append(found, real)
 	}
 	for _, name := range c.ListFolder(sysBlock) {
+		// udev's database has a line "S:LINK" for each link that a device claims.
 		record := "\n" + c.ReadText("/run/udev/data/b"+deviceNumber(c, name))
 		if strings.Contains(record, "\nS:"+strings.TrimPrefix(link, "/dev/")+"\n") {
 			found = append(found, "/dev/"+name)
@@ -190,7 +195,8 @@ func udevDevices(c *agents.Call, link string) (found []string) {
 // devices may show one file system, and count as one. It fails if there are two file systems, because one of them may
 // be an old copy.
 func (m mounter) chooseDisk(c *agents.Call, found []disk) (string, error) {
-	// The paths of a multipath disk show its names, too. So does what is below DRBD.
+	// The paths of a multipath disk have its tags, too, and so has the disk below DRBD. Only the topmost devices are
+	// kept. At least one remains, because devices cannot be stacked in a circle.
 	top := slices.DeleteFunc(slices.Clone(found), func(d disk) bool {
 		above := devicesAbove(c, kernelName(c, d.path))
 		return slices.ContainsFunc(found, func(o disk) bool { return slices.Contains(above, kernelName(c, o.path)) })
@@ -456,8 +462,8 @@ func (m mounter) confirmByTag(ctx context.Context, c *agents.Call, mounted strin
 	return mounted, nil
 }
 
-// correctRecord corrects the record after a mount for which the kernel has another name: another
-// disk of a btrfs, or the path that an NFS server has led to.
+// correctRecord corrects the record after a mount, if the kernel lists that under another source. This may be another
+// disk of the same btrfs, or the path to which an NFS server has redirected the mount.
 func (m mounter) correctRecord(c *agents.Call, device string) {
 	mounts, _ := agents.Mounts(c) // if this fails, the configured name still counts
 	if x := agents.MountAt(mounts, m.mountPoint(c, mounts)); x != nil && !m.isOurMount(c, x, device, x.Point) {

@@ -30,6 +30,8 @@ var noRecovery = map[string]string{
 	"ext3": "noload", "ext4": "noload", "xfs": "norecovery", "btrfs": "rescue=nologreplay",
 }
 
+// call makes up a call of the resource's agent, because the agent's functions take their parameters from one. It logs
+// nothing.
 func (f FileSystem) call(env platform.Env) *agents.Call {
 	c := &agents.Call{Env: env, Dialect: agents.InProcess, Type: f.Type, Name: f.Params["name"]}
 	c.Log = func(slog.Level, string) {}
@@ -48,9 +50,10 @@ func IsGroupActive(env platform.Env, group string) (bool, error) {
 	if len(lvmAgent{}.mappedVolumes(c)) > 0 {
 		return true, nil
 	}
-	return false, checkKernelReadable(c)
+	return false, checkKernelReadable(c) // An empty list proves nothing if sysfs could not be read.
 }
 
+// groupCall makes up a call of the lvm agent for a volume group. It borrows FileSystem only to build that call.
 func groupCall(env platform.Env, group string) *agents.Call {
 	return FileSystem{Type: "lvm", Params: map[string]string{"vg_name": group}}.call(env)
 }
@@ -71,13 +74,14 @@ func (f FileSystem) InUse(ctx context.Context, env platform.Env, machine agents.
 		return false, nil
 	}
 	device, err := m.device(ctx, c)
-	if agents.Code(err) == agents.NotInstalled {
+	if agents.Code(err) == agents.NotInstalled { // This node has no such device.
 		return false, nil
 	}
 	if err != nil {
 		return false, err
 	}
-	// Another check may claim the device for a moment.
+	// Another check may claim the device for a moment, so it counts as busy only if it stays so. busy and err have the
+	// result of the last try.
 	c.Poll(ctx, 50*time.Millisecond, releasePause, func() bool {
 		busy, err = checkInUse(machine, c, device)
 		return !busy
@@ -92,6 +96,7 @@ func (f FileSystem) InUse(ctx context.Context, env platform.Env, machine agents.
 func (f FileSystem) Visit(
 	ctx context.Context, env platform.Env, machine agents.Machine, writable bool, do func(root string) error,
 ) (err error) {
+	// The end of ctx interrupts none of the commands below, so whatever they activate or mount is also released.
 	cleanup := context.WithoutCancel(ctx)
 	for _, group := range f.Groups {
 		active, unknown := IsGroupActive(env, group)
@@ -113,6 +118,7 @@ func (f FileSystem) Visit(
 	if err != nil {
 		return err
 	}
+	// The detached mount can be reached only through the open folder.
 	name := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
 	err = do(name)
 	root.Close()
@@ -145,7 +151,8 @@ func setActivation(ctx context.Context, env platform.Env, group, active string) 
 	return g.change(ctx, c, "vgchange", "--activate", active, group)
 }
 
-// writeProtect makes a device read-only on this node; see findings/ext4-writes-despite-ro-noload.sh.
+// writeProtect makes a device read-only on this node, and returns a function that restores its old state. Even with
+// "ro,noload", ext4 frees orphaned inodes as it is mounted; see findings/ext4-writes-despite-ro-noload.sh.
 func writeProtect(ctx context.Context, c *agents.Call, device string) (undo func(), err error) {
 	was, err := c.Query(ctx, agents.QueryLimit, "blockdev", "--getro", device)
 	if err != nil || strings.TrimSpace(was) == "1" {
@@ -175,7 +182,7 @@ func (m mounter) mountDetached(ctx context.Context, c *agents.Call, writable boo
 		if err != nil {
 			return nil, err
 		}
-		defer unprotect()
+		defer unprotect() // Only the act of mounting would write, so the protection can end before the mount does.
 	}
 	point, err := os.MkdirTemp(c.Env.FS.Path("/run"), "haobox-mount-")
 	if err != nil {

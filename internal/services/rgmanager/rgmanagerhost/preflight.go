@@ -32,10 +32,14 @@ import (
 //
 // Questions normally travel through the cluster engine, where they could be forged. A question about health checks may
 // contain commands that run as root. It therefore uses the authenticated node API if the cluster has a secret.
+//
+// Before a change, a question with TakeOver has the members stop and disable the systemd units of new resources, and
+// one with GiveBack undoes that. The "loop" is the daemon's event loop. Only it may use the core, so other goroutines
+// go through whenManaging, which runs a function there and fails while rgmanager is still starting.
 
 // servePreflight has all members check the services that a new configuration adds or changes.
 func (h *daemonHost) servePreflight(ctx context.Context, in *api.PreflightRequest) (any, error) {
-	if in.GiveBack != 0 {
+	if in.GiveBack != 0 { // This is the config_version of a change that has not become active.
 		return preflight.GiveBack(ctx, in.GiveBack, h.askPreflight)
 	}
 	doc, err := config.Parse("the new configuration", []byte(in.Config))
@@ -46,7 +50,7 @@ func (h *daemonHost) servePreflight(ctx context.Context, in *api.PreflightReques
 	if err := h.whenManaging(ctx, func() error { change.Local = h.Name(); return nil }); err != nil {
 		return nil, err
 	}
-	if in.Compare != "" {
+	if in.Compare != "" { // The request asks only how the nodes of this service differ.
 		return change.Differences(ctx, in.Compare, h.askPreflight)
 	}
 	return change.Run(ctx, *in, h.askPreflight)
@@ -109,13 +113,13 @@ func (h *daemonHost) answerQuestion(
 	if q.Comparison != nil {
 		node.Packages, node.Secret = &h.readiness.inventory.packages, localnode.Secret(h.d.Env, conf)
 	}
-	if q.GiveBack { // A unit cannot start a server that is still guarded.
+	if q.GiveBack { // A unit cannot start PostgreSQL on data that the cluster still guards against other starts.
 		return append(h.releaseGuards(ctx), node.Answer(ctx, q)...)
 	}
 	return node.Answer(ctx, q)
 }
 
-// askPreflight implements preflight.Ask.
+// askPreflight implements preflight.Ask: it puts a question to all members, and returns their findings by node name.
 func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
 	if q.HealthChecks != nil && localnode.HasSecret(h.d.Env, h.d.Conf()) {
 		return h.askHealthChecks(ctx, q)
@@ -126,7 +130,7 @@ func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (ma
 			len(text))
 	}
 	limit := q.Limit() + answersLimit
-	nodes, answers, err := h.queryMembers(ctx, string(text), limit)
+	nodes, answers, err := h.queryMembers(ctx, string(text), limit) // After an error, nodes is empty.
 	out := map[string][]api.Finding{}
 	for _, id := range nodes {
 		found, answered := answers[id]
@@ -141,26 +145,31 @@ func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (ma
 	return out, err
 }
 
-// answerPreflight answers the question of a preflight, outside the loop.
-func (h *daemonHost) answerPreflight(s executor.Query) {
+// answerPreflight answers a question that has come through the cluster engine. It is called in the loop, and does not
+// wait: the checks run in a goroutine, which then has the loop send the answer.
+func (h *daemonHost) answerPreflight(query executor.Query) {
 	conf, name := h.d.Conf(), h.Name()
 	go func() {
 		var q preflight.Question
-		if err := json.Unmarshal(s.Preflight, &q); err != nil {
-			s.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the request"}}
+		if err := json.Unmarshal(query.Preflight, &q); err != nil {
+			query.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the request"}}
 		} else {
-			s.Findings = h.answerGroupQuestion(conf, name, q)
+			query.Findings = h.answerGroupQuestion(conf, name, q)
 		}
-		h.d.Loop.Post(func() {
-			if q.TakeOver || q.GiveBack {
-				for _, f := range s.Findings {
-					h.d.Infof("For a configuration change from %s: %s", h.nodeName(s.Asker.Node), f.Text)
-				}
-			}
-			s.From, s.Preflight = h.Self().Node, nil
-			h.Step(s)
-		})
+		h.d.Loop.Post(func() { h.sendPreflightAnswer(query, q) })
 	}()
+}
+
+// sendPreflightAnswer sends the findings in query back to the node that has asked q. If q has changed something on
+// this node, it also logs them. It must be called in the loop.
+func (h *daemonHost) sendPreflightAnswer(query executor.Query, q preflight.Question) {
+	if q.TakeOver || q.GiveBack {
+		for _, f := range query.Findings {
+			h.d.Infof("For a configuration change from %s: %s", h.nodeName(query.Asker.Node), f.Text)
+		}
+	}
+	query.From, query.Preflight = h.Self().Node, nil // A Query with From is an answer.
+	h.Step(query)
 }
 
 // answerGroupQuestion is answerQuestion for a question that has come through the cluster engine.
@@ -175,7 +184,8 @@ func (h *daemonHost) answerGroupQuestion(conf *config.Config, name string, q pre
 	return h.answerQuestion(h.ctx, conf, name, q, authentic)
 }
 
-// startedHere returns preflight.Node.Started, from outside the loop. It is nil if this node manages no services.
+// startedHere returns the set of services that are started on this node, or nil if this node manages no services. It
+// must not be called in the loop.
 func (h *daemonHost) startedHere() map[string]bool {
 	started := map[string]bool{}
 	err := h.whenManaging(h.ctx, func() error {
@@ -192,7 +202,7 @@ func (h *daemonHost) startedHere() map[string]bool {
 	return started
 }
 
-// preflightNode returns this node for the checks of package preflight. Any goroutine.
+// preflightNode returns this node for the checks of package preflight. Any goroutine may call it.
 func (h *daemonHost) preflightNode(conf *config.Config, name string, r *resourceexec.Runner) preflight.Node {
 	return preflight.Node{
 		Node: rivals.ThisNode(h.d.Env, name), Machine: h.runs.machine, Rules: h.rules,
@@ -200,7 +210,8 @@ func (h *daemonHost) preflightNode(conf *config.Config, name string, r *resource
 	}
 }
 
-// validateWith returns a preflight.Node.Validate that uses a runner.
+// validateWith returns a function that runs the action validate-all of an agent with r. Its result is the reason why a
+// start would fail, or "" if the agent has found none.
 func validateWith(r *resourceexec.Runner) func(context.Context, executor.RunAgent) string {
 	return func(ctx context.Context, call executor.RunAgent) string {
 		j := resourceexec.FromCall(call.Call, resource.AgentDir)

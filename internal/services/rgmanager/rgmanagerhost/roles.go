@@ -26,9 +26,13 @@ import (
 
 // This file serves the requests for clones, promotions and node attributes. A clone is a service that runs on several
 // nodes at once, and an instance is its copy on one node.
+//
+// The handlers run outside the daemon's event loop, but only the loop may use the core. So they go through
+// whenManaging or await, which run a function there. If ctx ends first, that function may still run later. Its results
+// are therefore read only after a success, or passed through a channel with a buffer.
 
-// bootFile has a random number that rgmanager makes once after each boot. The kernel's own is the same for all
-// containers of a host.
+// bootFile has a random number that rgmanager makes once after each boot. The kernel's boot ID would not do, because
+// it is the same for all containers of a host.
 const bootFile = "/run/haobox/rgmanager.boot"
 
 // loadBoot returns the number of this boot. If it cannot be kept, the next process counts as one after a boot.
@@ -47,7 +51,7 @@ func (h *daemonHost) loadBoot() uint64 {
 
 // requestInstances carries out a request for all instances of a clone, or for that of the node which it names. A
 // restart takes one instance after the other, and ends at the first failure. Other requests go to all at once. The
-// answer is the one that matters most.
+// answer is the one that matters most. instances must not be empty.
 func (h *daemonHost) requestInstances(
 	ctx context.Context, in *api.Request, name string, instances []string,
 ) (api.Answer, error) {
@@ -58,37 +62,42 @@ func (h *daemonHost) requestInstances(
 	if in.Target != 0 {
 		return h.requestOne(ctx, in, resource.InstanceName(name, h.nodeName(in.Target)))
 	}
-	// An instance that is spare, or whose node is away, is enabled without a start. That is no failure.
-	harmless := []api.Result{api.ResultOK, api.ResultNoNode, api.ResultNotRunnable, api.ResultAlreadyRunning}
-	failed := func(a api.Answer) bool { return !slices.Contains(harmless, a.Code) }
 	answers, errs := make([]api.Answer, len(instances)), make([]error, len(instances))
 	var all sync.WaitGroup
-	for i, name := range instances {
+	for i, instance := range instances {
 		if in.Action != "restart" {
-			all.Go(func() { answers[i], errs[i] = h.requestOne(ctx, in, name) })
+			all.Go(func() { answers[i], errs[i] = h.requestOne(ctx, in, instance) })
 			continue
 		}
-		answers[i], errs[i] = h.requestOne(ctx, in, name)
-		if errs[i] != nil || failed(answers[i]) {
+		answers[i], errs[i] = h.requestOne(ctx, in, instance)
+		if errs[i] != nil || instanceFailed(answers[i]) {
 			return answers[i], errs[i]
 		}
 	}
 	all.Wait()
-	// The answer with the lowest rank is the one that the administrator most needs to see.
-	rank := func(a api.Answer) int {
-		switch {
-		case failed(a):
-			return 0
-		case a.Unsaved != "":
-			return 1
-		case a.Code == api.ResultOK:
-			return 2
-		case a.Code == api.ResultAlreadyRunning:
-			return 3
-		}
-		return 4
+	return slices.MinFunc(answers, func(a, b api.Answer) int { return answerRank(a) - answerRank(b) }), cmp.Or(errs...)
+}
+
+// instanceFailed reports whether the answer for one instance is a failure. An instance that is spare, or whose node is
+// away, is enabled without a start, which is not a failure.
+func instanceFailed(a api.Answer) bool {
+	harmless := []api.Result{api.ResultOK, api.ResultNoNode, api.ResultNotRunnable, api.ResultAlreadyRunning}
+	return !slices.Contains(harmless, a.Code)
+}
+
+// answerRank is lowest for the answer that the administrator most needs to see.
+func answerRank(a api.Answer) int {
+	switch {
+	case instanceFailed(a):
+		return 0
+	case a.Unsaved != "": // The request is in force, but has not reached this node's disk.
+		return 1
+	case a.Code == api.ResultOK:
+		return 2
+	case a.Code == api.ResultAlreadyRunning:
+		return 3
 	}
-	return slices.MinFunc(answers, func(a, b api.Answer) int { return rank(a) - rank(b) }), cmp.Or(errs...)
+	return 4
 }
 
 // promote carries out an administrator's request to promote the instance on a node. With AcceptLoss, that is allowed
@@ -119,18 +128,20 @@ func (h *daemonHost) promote(ctx context.Context, in *api.Promote) (any, error) 
 	refusals := []api.Result{api.ResultInvalid, api.ResultAlreadyRunning, api.ResultAgain, api.ResultFencePending,
 		api.ResultNoNode, api.ResultDepend, api.ResultNoService, api.ResultNoQuorum, api.ResultFrozen}
 	if in.AcceptLoss && !slices.Contains(refusals, a.Result) {
+		// After an error, name must not be read, so an empty Status supplies the default type of the service. Reporter
+		// makes this node send the alert for the event.
 		h.d.Events.Publish(api.Event{Time: h.Now(), Kind: api.EventPromotionForced, Node: n.Name, By: in.By,
 			Service: new(api.Status).FullName(in.Service), Reporter: true})
 	}
 	out := api.Answer{Code: a.Result, Text: a.Result.String(), Owner: a.Owner, Reason: a.Reason}
 	if err == nil && a.Result == api.ResultOK {
-		out.Unsaved = h.awaitSaved(ctx, name) // it has enabled the service
+		out.Unsaved = h.awaitSaved(ctx, name) // A promotion also enables the service, which is a saved setting.
 	}
 	return out, err
 }
 
-// awaitPositions waits until the instances below a service have said where their data end. Each does so within
-// executor.ReadLimit of its start, and the decision about a promotion needs these answers.
+// awaitPositions waits until the instances that a service may promote have said where their logs end. Each does so
+// within executor.ReadLimit of its start, and the decision about a promotion needs these answers.
 func (h *daemonHost) awaitPositions(ctx context.Context, service string) {
 	const pollInterval = 50 * time.Millisecond // our choice
 	for range platform.Poll(ctx, h.d.Env.Clock, pollInterval, executor.ReadLimit) {
