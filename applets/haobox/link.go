@@ -37,6 +37,7 @@ func (lc linkCommands) add(c *cli.Context) error {
 	in := link.Addition{
 		Addresses: map[string]string{}, NoFirewall: c.Bool("no-firewall"), ChangeOptions: changeOptions(c),
 	}
+	// The history of cluster.conf gets the command with all its operands. changeOptions would name only the first.
 	in.Reason = c.Command.HelpName + " " + strings.Join(c.Args().Slice(), " ")
 	for _, word := range c.Args().Slice() {
 		node, address, isPair := strings.Cut(word, "=")
@@ -53,7 +54,7 @@ func (lc linkCommands) add(c *cli.Context) error {
 		return err
 	}
 	verdict := "is connected between all nodes"
-	if !out.Connected {
+	if !out.Connected { // Outside a dry run, a link that does not connect is an error.
 		verdict = "is not tested in a dry run"
 	}
 	return lc.result(c, out, changeText(out.Change)+outcomeText(out.Change, in.Check)+

@@ -1,5 +1,6 @@
-// This file runs luci, the web console, for a demo, and gives the nodes what their ricci needs. The demo's nodes have
-// no systemd, PAM or package manager, so the script standins.sh answers in place of those commands.
+// This file runs luci, the web console, for a demo, and prepares the nodes for ricci, which is luci's agent on each
+// node. The demo's nodes have no systemd, PAM or package manager, so the script standins.sh answers in place of those
+// commands. A scene is the running demo, and a member is one of its nodes.
 
 package demo
 
@@ -39,17 +40,18 @@ const (
 
 // console is the luci of a demo.
 type console struct {
-	// listener is a port on the machine's own loopback interface. luci may be in a
-	// network that no browser can reach.
+	// listener is a port on the real machine's loopback interface. Its connections are forwarded to luci, which may
+	// run in a network namespace that no browser can reach.
 	listener net.Listener
-	// password is that of luci's user and of each ricci. It is random: who knows it
-	// can run programs as the user of the demo.
+	// password is that of luci's user and of each ricci. It is random, because anybody who knows it can run programs
+	// as the user of the demo.
 	password    string
 	luciAddress string // where luci listens
 	roomAddress string // where the page that crashes nodes is served, or ""
 }
 
 // listenForLuci listens at port 18084, or at any if that is taken. 8084 belongs to the machine's own luci.
+// It returns the socket as a file, so that the process that plays the demo can inherit it as order.luciSocket.
 func listenForLuci() (*os.File, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:18084")
 	if err != nil {
@@ -72,11 +74,11 @@ func writeFile(name, text string, mode os.FileMode) error {
 
 // prepareConsole gives the nodes what ricci needs. It is called before they boot.
 func (x *scene) prepareConsole() error {
-	door, err := net.FileListener(x.order.luciSocket)
+	listener, err := net.FileListener(x.order.luciSocket)
 	if err != nil {
 		return fmt.Errorf("take over the port for luci: %w", err)
 	}
-	x.console = &console{listener: door, password: strings.ToLower(rand.Text()[:16])}
+	x.console = &console{listener: listener, password: strings.ToLower(rand.Text()[:16])}
 	errs := []error{writeFile(x.dir+"/password", x.console.password, 0o600),
 		writeFile(x.dir+"/standins", standIns, 0o755)}
 	for _, name := range []string{"systemctl", "journalctl", "unix_chkpwd", "apt-get", "dpkg-query", "dnf",
@@ -84,6 +86,7 @@ func (x *scene) prepareConsole() error {
 		errs = append(errs, os.Symlink(x.dir+"/standins", x.dir+"/bin/"+name))
 	}
 	for _, m := range x.nodes {
+		// ricci chooses its package manager by the files in /usr/bin, so an empty apt-get is enough there.
 		errs = append(errs, writeFile(m.dir+"/proc/uptime", "0.00 0.00\n", 0o644),
 			writeFile(m.dir+"/usr/bin/apt-get", "", 0o644),
 			os.MkdirAll(m.dir+"/usr/sbin", 0o755),
@@ -96,10 +99,12 @@ func (x *scene) prepareConsole() error {
 // z/VM, which without namespaces is a part of 127.0.0.0/8.
 func (x *scene) ricciAddress(m *member) string {
 	address, _, _ := strings.Cut(m.address, "/")
-	return x.zvmAddress[:strings.LastIndex(x.zvmAddress, ".")] + address[strings.LastIndex(address, "."):]
+	networkPart := x.zvmAddress[:strings.LastIndex(x.zvmAddress, ".")]
+	hostPart := address[strings.LastIndex(address, "."):]
+	return networkPart + hostPart
 }
 
-// ricciPrograms are the two halves of ricci.
+// ricciPrograms are the two processes of ricci: the worker, which carries out changes, and the listener for luci.
 func (t tool) ricciPrograms(self string) []sandbox.Program {
 	address := t.env.Getenv(ricciVariable)
 	if t.env.Getenv(engineVariable) == corosyncEngine {
@@ -146,6 +151,7 @@ func (x *scene) showCluster(ctx context.Context, nodes []*member) error {
 	return x.configureLuci(ctx, args...)
 }
 
+// awaitRicci waits until both processes of ricci accept connections on a node.
 func (x *scene) awaitRicci(ctx context.Context, m *member) error {
 	listens := func(network, address string) bool {
 		c, err := net.DialTimeout(network, address, waitLimit)
@@ -157,8 +163,8 @@ func (x *scene) awaitRicci(ctx context.Context, m *member) error {
 	})
 }
 
-// startLuci starts luci and forwards connections to it, until lifetime ends.
-func (x *scene) startLuci(ctx, lifetime context.Context, all *sync.WaitGroup) error {
+// startLuci starts luci and forwards connections to it, until lifetime ends. ctx limits only the start.
+func (x *scene) startLuci(ctx, lifetime context.Context, workers *sync.WaitGroup) error {
 	if err := x.configureLuci(ctx, "--set-password", luciUser, "--admin"); err != nil {
 		return err
 	}
@@ -173,28 +179,42 @@ func (x *scene) startLuci(ctx, lifetime context.Context, all *sync.WaitGroup) er
 	if err != nil {
 		return err
 	}
-	all.Go(func() { _, _ = luci.Wait() })
+	workers.Go(func() { _, _ = luci.Wait() })
+	if err := x.awaitLuciAddress(ctx, out.Name()); err != nil {
+		return err
+	}
 	c := x.console
+	context.AfterFunc(lifetime, func() { c.listener.Close() })
+	workers.Go(func() { x.acceptBrowsers(lifetime, workers) })
+	return nil
+}
+
+// awaitLuciAddress waits until luci has printed its URL to outputFile, and sets luciAddress from it.
+func (x *scene) awaitLuciAddress(ctx context.Context, outputFile string) error {
 	var output []byte
-	if err := x.eventually(ctx, "luci listens", func() (found bool) {
-		output, _ = os.ReadFile(out.Name())
+	err := x.eventually(ctx, "luci listens", func() (found bool) {
+		output, _ = os.ReadFile(outputFile) // After an error, the next poll tries again.
 		_, rest, _ := strings.Cut(string(output), lucihost.URLPrefix)
-		c.luciAddress, _, found = strings.Cut(rest, "/")
+		x.console.luciAddress, _, found = strings.Cut(rest, "/")
 		return found
-	}); err != nil {
+	})
+	if err != nil {
 		return fmt.Errorf("%w: %s", err, output)
 	}
-	context.AfterFunc(lifetime, func() { c.listener.Close() })
-	all.Go(func() {
-		for lifetime.Err() == nil {
-			if conn, err := c.listener.Accept(); err == nil {
-				all.Go(func() { c.forward(lifetime, conn) })
-			} else {
-				_ = x.env.Clock.Sleep(lifetime, pollInterval)
-			}
-		}
-	})
 	return nil
+}
+
+// acceptBrowsers forwards each connection to the console's port, until lifetime ends.
+func (x *scene) acceptBrowsers(lifetime context.Context, workers *sync.WaitGroup) {
+	c := x.console
+	for lifetime.Err() == nil {
+		conn, err := c.listener.Accept()
+		if err != nil {
+			_ = x.env.Clock.Sleep(lifetime, pollInterval) // The pause keeps a lasting error from spinning the loop.
+			continue
+		}
+		workers.Go(func() { c.forward(lifetime, conn) })
+	}
 }
 
 // forward passes a connection on: HTTPS to luci, and plain HTTP to the page on which the user crashes nodes. With one
@@ -203,15 +223,18 @@ func (c *console) forward(ctx context.Context, browser net.Conn) {
 	defer browser.Close()
 	defer context.AfterFunc(ctx, func() { browser.Close() })()
 	in, to := bufio.NewReader(browser), c.luciAddress
-	if first, err := in.Peek(1); err != nil {
+	first, err := in.Peek(1)
+	if err != nil {
 		return
-	} else if first[0] != tlsHandshake && c.roomAddress != "" {
+	}
+	if first[0] != tlsHandshake && c.roomAddress != "" {
 		to = c.roomAddress
 	}
 	server, err := net.DialTimeout("tcp", to, waitLimit)
 	if err != nil {
 		return
 	}
+	// When either copy ends, its destination is closed, and that ends the other copy too.
 	go func() {
 		_, _ = io.Copy(server, in)
 		server.Close()

@@ -17,14 +17,13 @@ import (
 )
 
 const (
-	// storyVariable is in the environment of all processes of a story; its value
-	// is the folder of its files.
+	// storyVariable is in the environment of all processes of a story. Its value is the story's folder.
 	storyVariable = "HAOBOX_STORY"
-	// storyFile in a folder says that it is one of a story, which may be removed.
+	// storyFile marks a folder as that of a story. The guard refuses to remove a folder without it.
 	storyFile = ".story"
 )
 
-// storyMark is the variable that tells the processes of the story in dir.
+// storyMark returns the entry of the environment by which the processes of the story in dir are recognized.
 func storyMark(dir string) string { return storyVariable + "=" + dir }
 
 func (t tool) demoGuard() *cli.Command {

@@ -2,6 +2,9 @@
 // leaves them to the user, who works with them in luci. On a separate web page, the "machine room", the user can crash
 // and boot nodes. A file NODE.logon in the demo's folder asks for a boot of that node.
 //
+// As root, each node has its own namespaces (inNamespaces). Without them, the nodes are plain processes on the
+// loopback interface, and have no disks or addresses of their own.
+//
 // "The manual" is the HAO manual, which builds a web cluster step by step in luci. The free nodes have what its steps
 // need, such as a shared disk and a quorum disk.
 
@@ -35,8 +38,8 @@ import (
 var roomPage string
 
 const (
-	// bootTime passes between a guest's logon and its first process. It lets fenced
-	// finish first, as on a real machine. Ours.
+	// bootTime passes between a guest's logon and its first process. It lets fenced finish first, as on a real
+	// machine. Our choice.
 	bootTime = 3 * time.Second
 	// logonPollInterval is the time between two looks for guests that were logged on.
 	logonPollInterval = 200 * time.Millisecond
@@ -52,10 +55,11 @@ const (
 	qdiskBytes = 16 << 20
 	// sharedDisk is the device of the manual's GFS2 file system.
 	sharedDisk = "/dev/mapper/vg_cluster-ha_lv"
-	// mountGFS2 is a helper for mount(8). All nodes share one kernel, so they can
-	// mount an ext4 at the same time.
+	// mountGFS2 is a helper for mount(8) that mounts an ext4 where a GFS2 is asked for. All nodes share one kernel, so
+	// they can mount it at the same time.
 	mountGFS2 = "#!/bin/sh\nexec mount -t ext4 \"$@\"\n"
-	// blkidGFS2 calls that ext4 a GFS2, or the preflight would refuse it. %s is the real blkid.
+	// blkidGFS2 reports that ext4 as a GFS2, or the cluster's check of a new service would refuse it. %s is the real
+	// blkid.
 	blkidGFS2 = "#!/bin/sh\nsaid=$('%s' \"$@\") || exit\necho \"$said\" | sed s/^TYPE=ext4/TYPE=gfs2/\n"
 )
 
@@ -73,8 +77,9 @@ type playground struct {
 	device string
 }
 
-// runPlayground sets the playground up, and runs it until lifetime ends. ctx limits the setup.
-func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup) error {
+// runPlayground sets the playground up, and runs it until lifetime ends. ctx limits the setup. workers gets
+// the goroutines that end with lifetime.
+func (x *scene) runPlayground(ctx, lifetime context.Context, workers *sync.WaitGroup) error {
 	p := &playground{scene: x, lifetime: lifetime}
 	x.story.heading("haobox demo: three clusters and three free nodes in luci")
 	if !x.inNamespaces {
@@ -84,7 +89,7 @@ func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup
 		p.noteOmission("namespaces: %s;", x.order.WhyConfined)
 		p.noteOmission("so there are no addresses, file systems, Apache or quorum disk")
 	}
-	// The third node skips serviceAddress.
+	// The numbers are the last parts of the addresses. 3 is taken by serviceAddress.
 	x.nodes = []*member{x.member("CNODE1", 1), x.member("CNODE2", 2), x.member("CNODE3", 4)}
 	free := x.nodes
 	shown := x.showcases() // This appends their nodes to x.nodes.
@@ -108,12 +113,12 @@ func (x *scene) runPlayground(ctx, lifetime context.Context, all *sync.WaitGroup
 			return err
 		}
 	}
-	on, err := x.writeOnScript()
-	if err := errors.Join(err, p.openRoom(all), x.startLuci(ctx, lifetime, all)); err != nil {
+	onCommand, scriptErr := x.writeOnScript()
+	if err := errors.Join(scriptErr, p.openRoom(workers), x.startLuci(ctx, lifetime, workers)); err != nil {
 		return err
 	}
 	fmt.Fprintf(x.env.Stdout, "\n%s\nCrash a node:       http://%s/%s\nCommands on a node: %s SHOP1 clustat\n",
-		p.hints(), x.console.listener.Addr(), x.console.password, on)
+		p.hints(), x.console.listener.Addr(), x.console.password, onCommand)
 	x.story.heading("It runs until you press Ctrl-C.")
 	<-lifetime.Done()
 	return nil
@@ -151,11 +156,13 @@ func (p *playground) hints() string {
 	return b.String()
 }
 
+// prepare starts the simulated z/VM, and writes the files that the nodes need before they boot.
 func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 	if err := p.linkApplets(); err != nil {
 		return err
 	}
-	// The manual's form has no fields for the port and the certificate.
+	// The manual's form for the fence device has no fields for the port and the certificate. So z/VM listens at the
+	// default port, and writes its certificate to a file that the nodes trust.
 	err := p.startVM(p.lifetime, "--listen", "tls:"+p.zvmAddress+":44444", "--tls-write-cert",
 		"/zvm.pem", "--on-logon",
 		`touch "`+p.dir+`/$1.logon"`)
@@ -182,7 +189,7 @@ func (p *playground) prepare(ctx context.Context, shown []*showcase) error {
 	if err := p.makeDisks(ctx); err != nil {
 		p.noteOmission("shared disks: %v", err)
 	}
-	return sandbox.Bind{From: p.dir + "/hosts", At: "/etc/hosts"}.Mount() // for luci
+	return sandbox.Bind{From: p.dir + "/hosts", At: "/etc/hosts"}.Mount() // luci must resolve the nodes' names too.
 }
 
 // writeHosts writes the /etc/hosts of the nodes.
@@ -243,7 +250,7 @@ func copyDevice(from, to string) error {
 	return syscall.Chmod(to, st.Mode&0o777)
 }
 
-// disguiseDisk gives the nodes blkidGFS2. It hides the real program, so that is copied.
+// disguiseDisk installs blkidGFS2 on the nodes. The script takes the place of the real blkid, so it calls a copy.
 func (p *playground) disguiseDisk() error {
 	program, err := os.ReadFile("/sbin/blkid")
 	if err != nil {
@@ -256,8 +263,8 @@ func (p *playground) disguiseDisk() error {
 	return errors.Join(errs...)
 }
 
-// makeDisk makes a file system with the page on a loop device, which all nodes see.
-func (p *playground) makeDisk(ctx context.Context) error {
+// makePageDisk makes a file system with the web page on a loop device, and sets p.device.
+func (p *playground) makePageDisk(ctx context.Context) error {
 	page, file := p.dir+"/page", p.dir+"/disk"
 	if err := writeFile(page+"/index.html", "<h1>Cluster Test Page</h1>\n", 0o644); err != nil {
 		return err
@@ -285,16 +292,21 @@ func (p *playground) makeDisk(ctx context.Context) error {
 
 // makeDisks makes the manual's file system and its quorum disk.
 func (p *playground) makeDisks(ctx context.Context) error {
-	if err := p.makeDisk(ctx); err != nil {
+	if err := p.makePageDisk(ctx); err != nil {
 		return err
 	}
 	if err := p.disguiseDisk(); err != nil {
 		return err
 	}
-	file := p.dir + "/qdisk"
 	if err := copyDevice(p.device, p.dir+sharedDisk); err != nil {
 		return err
 	}
+	return p.makeQuorumDisk(ctx)
+}
+
+// makeQuorumDisk makes the quorum disk on a loop device, unless this machine has a cluster.conf of its own.
+func (p *playground) makeQuorumDisk(ctx context.Context) error {
+	file := p.dir + "/qdisk"
 	if err := writeFile(file, "", 0o600); err != nil {
 		return err
 	}
@@ -333,55 +345,65 @@ func (t tool) runPlaygroundNode(ctx context.Context, dir, address string) error 
 	limited, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	if at, err := netip.ParsePrefix(address); err == nil { // boot passes a valid address, or none.
-		own := t.env.Getenv(nodeVariable)
-		var binds []sandbox.Bind
-		for _, name := range []string{"/etc", "/var", "/usr/sbin"} {
-			binds = append(binds, sandbox.Bind{From: own + name, At: name, Overlay: true})
-		}
-		for _, name := range []string{"/etc/cluster", "/etc/corosync", "/var/log", "/var/lib/haobox", "/var/lib/ricci",
-			"/var/lib/corosync", "/proc/uptime"} {
-			binds = append(binds, sandbox.Bind{From: own + name, At: name})
-		}
-		binds = append(binds, sandbox.Bind{From: own + "/r", At: "/run"},
-			sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"},
-			sandbox.Bind{From: dir + "/dev", At: "/dev"}, sandbox.Bind{From: own + "/shm", At: "/dev/shm"})
-		if _, err := os.Stat(resource.AgentDir); err == nil { // the machine's agents would slow down each start
-			binds = append(binds, sandbox.Bind{From: own + resource.AgentDir, At: resource.AgentDir})
-		}
+		binds := nodeBinds(dir, t.env.Getenv(nodeVariable))
 		if err := sandbox.Node(limited, at, binds); err != nil {
 			return err
 		}
 	}
+	// The stand-in for systemctl starts the cluster, if that is enabled on the node.
 	boot := sandbox.Program{Path: dir + "/bin/systemctl", Args: []string{"systemctl", "default"}, Env: t.env.Environ(),
 		Output: t.env.Getenv(nodeVariable) + "/node.err", Once: true}
 	return sandbox.Init(ctx, append(t.ricciPrograms(self), boot))
+}
+
+// nodeBinds returns the mounts that put a node's files at their usual paths. dir is the folder of the demo, and own
+// that of the node.
+func nodeBinds(dir, own string) []sandbox.Bind {
+	var binds []sandbox.Bind
+	for _, name := range []string{"/etc", "/var", "/usr/sbin"} {
+		binds = append(binds, sandbox.Bind{From: own + name, At: name, Overlay: true})
+	}
+	for _, name := range []string{"/etc/cluster", "/etc/corosync", "/var/log", "/var/lib/haobox", "/var/lib/ricci",
+		"/var/lib/corosync", "/proc/uptime"} {
+		binds = append(binds, sandbox.Bind{From: own + name, At: name})
+	}
+	binds = append(binds, sandbox.Bind{From: own + "/r", At: "/run"},
+		sandbox.Bind{From: dir + "/hosts", At: "/etc/hosts"},
+		sandbox.Bind{From: dir + "/dev", At: "/dev"}, sandbox.Bind{From: own + "/shm", At: "/dev/shm"})
+	if _, err := os.Stat(resource.AgentDir); err == nil { // the machine's agents would slow down each start
+		binds = append(binds, sandbox.Bind{From: own + resource.AgentDir, At: resource.AgentDir})
+	}
+	return binds
 }
 
 // rebootOnLogon boots each node that z/VM has logged on or that wants a reboot, until
 // stop is called.
 func (p *playground) rebootOnLogon() (stop func()) {
 	ctx, cancel := context.WithCancel(p.lifetime)
-	var all sync.WaitGroup
+	var watchers sync.WaitGroup
 	for _, m := range p.nodes {
-		all.Go(func() {
-			for p.env.Clock.Sleep(ctx, logonPollInterval) == nil {
-				bootRequested := os.Remove(p.dir+"/"+m.name+".logon") == nil // Removing the file takes the request.
-				if !bootRequested {
-					continue
-				}
-				p.crash(ctx, m)
-				if p.env.Clock.Sleep(ctx, bootTime) != nil {
-					return
-				}
-				p.power.Lock()
-				if err := p.boot(p.lifetime, m); err != nil {
-					fmt.Fprintf(p.env.Stdout, "%s does not boot: %v\n", m.name, err)
-				}
-				p.power.Unlock()
-			}
-		})
+		watchers.Go(func() { p.watchLogon(ctx, m) })
 	}
-	return func() { cancel(); all.Wait() }
+	return func() { cancel(); watchers.Wait() }
+}
+
+// watchLogon boots a node each time its file NODE.logon appears, until ctx ends. A node that still runs crashes first.
+func (p *playground) watchLogon(ctx context.Context, m *member) {
+	for p.env.Clock.Sleep(ctx, logonPollInterval) == nil {
+		bootRequested := os.Remove(p.dir+"/"+m.name+".logon") == nil // Removing the file takes the request.
+		if !bootRequested {
+			continue
+		}
+		p.crash(ctx, m)
+		if p.env.Clock.Sleep(ctx, bootTime) != nil {
+			return
+		}
+		p.power.Lock()
+		if err := p.boot(p.lifetime, m); err != nil {
+			fmt.Fprintf(p.env.Stdout, "%s does not boot: %v\n", m.name, err)
+		}
+		p.power.Unlock()
+	}
 }
 
 // crash ends all processes of a node. For z/VM, the guest stays logged on.
@@ -395,7 +417,7 @@ func (p *playground) crash(ctx context.Context, m *member) {
 
 // openRoom serves the page on which nodes are crashed. The password in its path
 // keeps other users and other web sites out.
-func (p *playground) openRoom(all *sync.WaitGroup) error {
+func (p *playground) openRoom(workers *sync.WaitGroup) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		return fmt.Errorf("open a port for the machine room: %w", err)
@@ -403,7 +425,7 @@ func (p *playground) openRoom(all *sync.WaitGroup) error {
 	p.console.roomAddress = l.Addr().String()
 	s := &http.Server{Handler: http.HandlerFunc(p.serveRoom), ReadHeaderTimeout: waitLimit}
 	context.AfterFunc(p.lifetime, func() { s.Close() })
-	all.Go(func() { _ = s.Serve(l) })
+	workers.Go(func() { _ = s.Serve(l) })
 	return nil
 }
 
@@ -436,7 +458,8 @@ func (p *playground) serveRoom(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintf(w, roomPage, html.EscapeString(r.Host), rows.String(), html.EscapeString(p.hints()))
 }
 
-// writeOnScript makes the program that runs others as on a node, and returns the command that calls it.
+// writeOnScript writes the script "on", which runs a program with the environment and in the namespaces of a node. It
+// returns the command line that calls the script from outside the demo.
 func (x *scene) writeOnScript() (command string, err error) {
 	script := "#!/bin/sh\n# usage: on NODE PROGRAM [ARGUMENT...]\nn=$1\ncase $n in\n" +
 		"'') echo 'usage: on NODE PROGRAM [ARGUMENT...]' >&2; exit 2;;\n"

@@ -1,6 +1,6 @@
 // This file has the nodes of a demo, and the hidden commands that are the demo's processes. A node is a process that
 // starts the daemons, as init does. It keeps its files in a folder of its own. The stage is the process that starts
-// the nodes.
+// the nodes and a simulated z/VM, and the scene is what it knows about them.
 
 package demo
 
@@ -40,29 +40,33 @@ const (
 // errOnlyByDemo is for a process of a demo that somebody has started by hand, outside the limits of a stage.
 var errOnlyByDemo = exit.Errorf(cmdline.ExitUsage, "haobox demo: only a demo may start this process")
 
-// demoParts returns the hidden commands that are the processes of a demo. Each needs at least args operands. A further
-// one, such as the address of a node, is optional, and arg returns "" for it if it is missing.
+// demoParts returns the hidden commands that are the processes of a demo. arg returns an operand, or "" for an
+// optional one that is missing.
 func (t tool) demoParts() []*cli.Command {
-	part := func(name string, args int, run func(ctx context.Context, arg func(int) string) error) *cli.Command {
+	part := func(name string, minArgs int, run func(ctx context.Context, arg func(int) string) error) *cli.Command {
 		return &cli.Command{Name: name, Hidden: true, Usage: "a helper process of the demos",
 			Action: func(c *cli.Context) error {
 				inDemo := t.env.Getenv(storyVariable) != ""
-				if c.NArg() < args || !inDemo {
+				if c.NArg() < minArgs || !inDemo {
 					return errOnlyByDemo
 				}
 				return run(c.Context, c.Args().Get)
 			}}
 	}
 	return []*cli.Command{
+		// service-stage ORDER, which is a stageOrder in JSON
 		part("service-stage", 1, func(ctx context.Context, arg func(int) string) error {
 			return t.runStage(ctx, arg(0))
 		}),
+		// service-node DIR NAME
 		part("service-node", 2, func(ctx context.Context, arg func(int) string) error {
 			return t.runNode(ctx, arg(1))
 		}),
+		// luci-node DIR NAME [ADDRESS]
 		part("luci-node", 2, func(ctx context.Context, arg func(int) string) error {
 			return t.runPlaygroundNode(ctx, arg(0), arg(2))
 		}),
+		// service-off DIR GUEST
 		part("service-off", 2, func(ctx context.Context, arg func(int) string) error {
 			return t.powerOff(ctx, arg(0), arg(1))
 		}),
@@ -129,7 +133,8 @@ func dialUnix(socket string) func(context.Context) (net.Conn, error) {
 	return func(ctx context.Context) (net.Conn, error) { return new(net.Dialer).DialContext(ctx, "unix", socket) }
 }
 
-// boot starts a node and connects it.
+// boot starts a node with an empty /run and /dev/shm. In namespaces, it also connects the node to the stage's bridge.
+// The node runs until ctx ends, and m.ended is closed when it has exited.
 func (x *scene) boot(ctx context.Context, m *member) error {
 	run := m.dir + "/r"
 	if err := os.RemoveAll(run); err != nil {
@@ -144,25 +149,28 @@ func (x *scene) boot(ctx context.Context, m *member) error {
 			return err
 		}
 	}
-	args := []string{"haobox", "demo", "service-node", x.dir, m.name}
+	part := "service-node"
 	if x.order.Demo == luciDemo {
-		args[2] = "luci-node"
+		part = "luci-node"
 	}
+	args := []string{"haobox", "demo", part, x.dir, m.name}
 	if x.inNamespaces {
 		args = append(args, m.address)
 	}
-	errs, err := os.OpenFile(m.dir+"/node.err", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	stderr, err := os.OpenFile(m.dir+"/node.err", os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	defer errs.Close()
-	if m.proc, err = x.env.Runner.Start(ctx,
-		platform.Cmd{Path: x.self, Args: args, Env: x.environ(m), Stderr: errs, Private: x.inNamespaces}); err != nil {
+	defer stderr.Close()
+	m.proc, err = x.env.Runner.Start(ctx,
+		platform.Cmd{Path: x.self, Args: args, Env: x.environ(m), Stderr: stderr, Private: x.inNamespaces})
+	if err != nil {
 		return err
 	}
 	m.ended = make(chan struct{})
 	pidFile := filepath.Join(x.dir, m.guest()+".pid")
 	err = os.WriteFile(pidFile, fmt.Appendln(nil, m.proc.PID(), m.engine), 0o600)
+	// The process is running, so it needs this goroutine even if the file could not be written.
 	go func(p platform.Process, ended chan struct{}) {
 		_, _ = p.Wait()
 		_ = os.Remove(pidFile) // the number may go to another process
@@ -258,6 +266,7 @@ func (t tool) powerOff(ctx context.Context, dir, guest string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
+	// Freeze the processes, so that none of them reacts to what follows.
 	proc.StopTree(pid)
 	_ = sandbox.Unplug(bridgePort(guest)) // There is no bridge without namespaces.
 	if bus, embedded := strings.CutPrefix(engine, embeddedEngine); embedded {
@@ -266,7 +275,7 @@ func (t tool) powerOff(ctx context.Context, dir, guest string) error {
 	if err := proc.KillTree(pid); err != nil && !errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("kill the processes of %s: %w", guest, err)
 	}
-	for syscall.Kill(pid, 0) == nil {
+	for syscall.Kill(pid, 0) == nil { // Signal 0 only tests whether the process exists.
 		if t.env.Clock.Sleep(ctx, pollInterval) != nil {
 			return fmt.Errorf("waited for %v until %s is gone", phrase.Duration(waitLimit), guest)
 		}
@@ -282,7 +291,7 @@ func readPIDFile(file string) (pid int, engine string, err error) {
 	}
 	number, engine, _ := strings.Cut(strings.TrimSpace(string(text)), " ")
 	pid, err = strconv.Atoi(number)
-	if err != nil || pid < 2 {
+	if err != nil || pid < 2 { // 1 is init, and kill(2) takes a lower number for a whole group of processes.
 		return 0, "", fmt.Errorf("%s has %q, which is not a process ID", file, number)
 	}
 	return pid, engine, nil

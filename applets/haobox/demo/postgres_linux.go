@@ -113,7 +113,8 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 	d := &database{scene: x, port: port}
 	defer d.freeMemory()
 	s, n1, n2 := x.story, x.member("CNODE1", 1), x.member("CNODE2", 2)
-	x.nodes = []*member{n2, n1} // The first one always survives.
+	// Throughout this file, nodes[0] has the first database and never fails. nodes[1] is the one that is logged off.
+	x.nodes = []*member{n2, n1}
 	s.heading("haobox demo: a replicated PostgreSQL that loses no commit")
 	if err := d.prepareDatabase(ctx, lifetime); err != nil {
 		return err
@@ -124,34 +125,8 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 	}
 	all.Go(func() { d.write(lifetime) })
 	s.log("client", "inserts rows, one after the other, on whichever server accepts them")
-	switchOver := func() error { _, err := x.command(ctx, n2, "haobox", "service", "move", "db", n1.name); return err }
-	logOff := func() error {
-		if err := x.powerOff(ctx, x.dir, n1.guest()); err != nil {
-			return err
-		}
-		<-n1.ended
-		_, err := x.simulator.client.ChangeGuest(ctx, n1.name, smapid.GuestRequest{Do: "die"})
+	if err := d.playActs(ctx, lifetime, n1, n2); err != nil {
 		return err
-	}
-	for i, act := range []struct {
-		title   string
-		do      func() error
-		primary *member
-	}{
-		{"haobox service move db CNODE1", switchOver, n1},
-		{"CNODE1 is logged off", logOff, n2},
-		{"haobox service move db CNODE1", switchOver, n1},
-		{"the replication link stalls, and then CNODE1 is logged off", func() error {
-			if err := d.stall(ctx, n1); err != nil {
-				return err
-			}
-			return logOff()
-		}, n2},
-	} {
-		s.heading(fmt.Sprintf("Act %d: %s", i+2, act.title))
-		if err := d.playAct(ctx, lifetime, act.do, act.primary); err != nil {
-			return err
-		}
 	}
 	kept, _ := filepath.Glob(n1.dir + "/data.diverged-*") // the pattern is valid
 	for _, dir := range kept {
@@ -159,6 +134,47 @@ func (x *scene) playDatabase(ctx, lifetime context.Context, all *sync.WaitGroup)
 	}
 	s.heading("The end: everything is stopped and removed")
 	return nil
+}
+
+// playActs plays the acts from the second one on. Twice it makes n1 the primary, and then lets it fail.
+func (d *database) playActs(ctx, lifetime context.Context, n1, n2 *member) error {
+	switchOver := func() error {
+		_, err := d.command(ctx, n2, "haobox", "service", "move", "db", n1.name)
+		return err
+	}
+	logOff := func() error { return d.logOff(ctx, n1) }
+	stallAndLogOff := func() error {
+		if err := d.stall(ctx, n1); err != nil {
+			return err
+		}
+		return logOff()
+	}
+	for i, act := range []struct {
+		title      string
+		do         func() error
+		newPrimary *member
+	}{
+		{"haobox service move db CNODE1", switchOver, n1},
+		{"CNODE1 is logged off", logOff, n2},
+		{"haobox service move db CNODE1", switchOver, n1},
+		{"the replication link stalls, and then CNODE1 is logged off", stallAndLogOff, n2},
+	} {
+		d.story.heading(fmt.Sprintf("Act %d: %s", i+2, act.title))
+		if err := d.playAct(ctx, lifetime, act.do, act.newPrimary); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// logOff kills a node, and then tells the simulated z/VM that its guest has died.
+func (d *database) logOff(ctx context.Context, m *member) error {
+	if err := d.powerOff(ctx, d.dir, m.guest()); err != nil {
+		return err
+	}
+	<-m.ended
+	_, err := d.simulator.client.ChangeGuest(ctx, m.name, smapid.GuestRequest{Do: "die"})
+	return err
 }
 
 // freeMemory lets the shared memory of the servers end with them. Line 7 of postmaster.pid has its key and id.
@@ -202,6 +218,7 @@ func (d *database) prepareDatabase(ctx, lifetime context.Context) error {
 		return err
 	}
 	data := d.nodes[0].dir + "/data"
+	// Both programs get the same input, which only the second one uses. In single-user mode, a newline ends a command.
 	for _, args := range [][]string{
 		{"initdb", "--no-sync", "--no-locale", "--wal-segsize=1", "-A", "trust", "-U", "postgres", "-D", data},
 		{"postgres", "--single", "-D", data, "-c", "exit_on_error=on", "postgres"},
@@ -250,7 +267,8 @@ func (d *database) awaitPair(ctx context.Context, primary *member) error {
 	return nil
 }
 
-// playAct does something to the cluster, counts the rows, and waits until the cluster is whole again.
+// playAct does something to the cluster, counts the rows, and waits until the cluster is whole again. primary is the
+// node that must be the primary afterwards.
 func (d *database) playAct(ctx, lifetime context.Context, do func() error, primary *member) error {
 	if err := d.awaitRows(ctx); err != nil {
 		return err
@@ -265,7 +283,8 @@ func (d *database) playAct(ctx, lifetime context.Context, do func() error, prima
 	if err := d.count(ctx, primary, began); err != nil {
 		return err
 	}
-	if off := d.nodes[1]; !off.isAlive() {
+	off := d.nodes[1]
+	if !off.isAlive() {
 		if err := d.eventually(ctx, "the cluster has noticed", func() bool {
 			in, err := primary.daemons.FenceDomain(ctx)
 			return err == nil && len(in.Members) == 1 && len(in.Victims) == 0
@@ -303,7 +322,8 @@ func (d *database) ask(ctx context.Context, m *member, sql string) ([][]string, 
 	return conn.Query(ctx, sql)
 }
 
-// write inserts rows until ctx ends. After an error it tries the other node.
+// write inserts rows until ctx ends. After an error it tries the other node. It never uses a number twice,
+// because an insert that has failed may still have been committed.
 func (d *database) write(ctx context.Context) {
 	for n, try := 0, 0; d.env.Clock.Sleep(ctx, insertPause) == nil; try++ {
 		conn, err := d.connect(ctx, d.nodes[try%len(d.nodes)])
@@ -324,10 +344,11 @@ func (d *database) write(ctx context.Context) {
 	}
 }
 
-// count compares the table with what the client was told.
+// count fails if the table lacks a row whose commit was acknowledged. It also prints the longest pause between two
+// commits that has ended after since.
 func (d *database) count(ctx context.Context, primary *member, since time.Time) error {
 	d.rowsMu.Lock()
-	told, times := d.acknowledged, d.answeredAt
+	told, times := d.acknowledged, d.answeredAt // write only appends, so these stay valid without the lock.
 	d.rowsMu.Unlock()
 	var pause time.Duration
 	for i := 1; i < len(times); i++ {
@@ -356,7 +377,8 @@ func (d *database) count(ctx context.Context, primary *member, since time.Time) 
 func (d *database) stall(ctx context.Context, primary *member) error {
 	rows, err := d.ask(ctx, primary, "SELECT pid FROM pg_stat_replication")
 	for _, text := range slices.Concat(rows...) {
-		if pid, _ := strconv.Atoi(text); pid > 1 {
+		pid, _ := strconv.Atoi(text)
+		if pid > 1 { // Text that is not a number gives 0, which would stop this whole process group.
 			err = errors.Join(err, syscall.Kill(pid, syscall.SIGSTOP))
 		}
 	}

@@ -42,11 +42,14 @@ type scene struct {
 	dir   string // the folder of all files of the demo
 	// inNamespaces says that the stage and each node have their own namespaces. Only "haobox demo luci" uses them.
 	inNamespaces bool
-	corosync     bool   // the free nodes run corosync, and not the embedded engine
-	enter        string // what must come before a command from outside, or ""
-	zvmAddress   string // where the simulated z/VM listens
+	// corosync says that nodes run corosync. Otherwise they run the embedded engine, which replaces it with local
+	// sockets. The ready-made clusters of "haobox demo luci" always run the embedded engine.
+	corosync bool
+	// enter is the prefix, such as "nsenter ...", that a user needs to run a command on the stage. It may be "".
+	enter      string
+	zvmAddress string // where the simulated z/VM listens
 
-	story     *story
+	story     *story // prints what happens
 	simulator *zvm
 	console   *console // nil without luci
 	nodes     []*member
@@ -59,6 +62,7 @@ func (x *scene) perform(ctx context.Context) error {
 	defer cancel()
 	lifetime, end := context.WithCancel(ctx)
 	var all sync.WaitGroup
+	// These run from last to first: stop the nodes and z/VM, end lifetime, and wait for the goroutines.
 	defer all.Wait()
 	defer end()
 	defer x.stop()
@@ -118,7 +122,7 @@ func lastLines(file string) string {
 	return strings.Join(lines[max(0, len(lines)-shownLogLines):], "")
 }
 
-// isAlive reports whether a node's first process is there, frozen or not.
+// isAlive reports whether a node's first process is there, frozen or not. It is meaningful only after boot.
 func (m *member) isAlive() bool {
 	select {
 	case <-m.ended:
@@ -131,7 +135,7 @@ func (m *member) isAlive() bool {
 // stop ends what still runs.
 func (x *scene) stop() {
 	for _, m := range x.nodes {
-		if m.proc != nil {
+		if m.proc != nil { // The node has been booted.
 			_ = m.proc.Signal(syscall.SIGKILL) // The node may have ended already.
 			<-m.ended
 		}

@@ -39,7 +39,8 @@ const serviceConf = `<cluster name="demo" config_version="1">
 </cluster>
 `
 
-// tour is one run of "haobox demo service".
+// tour is one run of "haobox demo service". Its scene has the nodes, the simulated z/VM, and the story, which prints
+// the text.
 type tour struct {
 	*scene
 	n1, n2 *member
@@ -47,11 +48,13 @@ type tour struct {
 	webAddress string
 }
 
+// runServiceDemo starts a child process that is confined to the demo's folder. That process calls playService.
 func (t tool) runServiceDemo(ctx context.Context) error {
 	return t.runConfined(ctx, stageOrder{Demo: serviceDemo})
 }
 
-// playService sets the scene and plays the five parts.
+// playService starts the cluster and plays the five parts. ctx ends at the demo's time limit, and lifetime ends the
+// processes of the nodes and of z/VM.
 func (x *scene) playService(ctx, lifetime context.Context) error {
 	port, release, err := reservePort()
 	if err != nil {
@@ -174,6 +177,7 @@ func (r *tour) hasTakenOver(ctx context.Context) bool {
 	return web != nil && web.State == api.ServiceStarted && web.Health.State == api.HealthPassing
 }
 
+// fence logs off spareGuest, a guest that is not a node of the cluster.
 func (r *tour) fence(ctx context.Context) error {
 	r.story.heading("4. Use only the fence agent, for example under Pacemaker: a symlink is all it needs")
 	return r.typeHere(ctx,
@@ -183,6 +187,8 @@ func (r *tour) fence(ctx context.Context) error {
 		"smapid ctl guest "+spareGuest)
 }
 
+// failOverKSYS does not use the nodes. KSYS is the controller of IBM's VM Recovery Manager, and phasim simulates
+// PowerHA, the cluster software of AIX.
 func (r *tour) failOverKSYS(ctx context.Context) error {
 	r.story.heading("5. Fail over KSYS on AIX: a simulated PowerHA calls the real scripts")
 	if err := r.typeHere(ctx,

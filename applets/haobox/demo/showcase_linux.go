@@ -11,13 +11,13 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// showcase is a cluster that the playground starts with. It runs on the embedded
-// engine: corosync would lock more than 100 MiB for each node.
+// showcase is a cluster that "haobox demo luci", the playground, starts with. It runs on the embedded engine, which
+// stands in for corosync, because corosync would lock more than 100 MiB for each node.
 type showcase struct {
 	name, about string
 	size        int
 	services    []string
-	// login is the z/VM user of its fence device.
+	// login is the z/VM user of its fence device. The simulated z/VM accepts CMANAGER, but not RETIRED.
 	login string
 	// commands run on the first node once all services are started. Then the last
 	// node crashes, if crash is set.
@@ -27,7 +27,7 @@ type showcase struct {
 	nodes []*member
 }
 
-// showcases adds their nodes to the scene.
+// showcases returns the three clusters, and appends their nodes to x.nodes. It starts nothing.
 func (x *scene) showcases() []*showcase {
 	all := []*showcase{
 		{name: "SHOP", about: "recovers from a crash of SHOP3 by itself: see its timeline", size: 3, login: "CMANAGER",
@@ -42,7 +42,8 @@ func (x *scene) showcases() []*showcase {
 	}
 	for i, s := range all {
 		for n := 1; n <= s.size; n++ {
-			m := x.member(fmt.Sprint(s.name, n), 10*(i+1)+n)
+			host := 10*(i+1) + n // The addresses of SHOP end in 11 to 13, those of BILLING in 21 and 22, and so on.
+			m := x.member(fmt.Sprint(s.name, n), host)
 			m.engine = embeddedEngine + x.dir + "/" + s.name
 			s.nodes = append(s.nodes, m)
 			x.nodes = append(x.nodes, m)
@@ -51,13 +52,14 @@ func (x *scene) showcases() []*showcase {
 	return all
 }
 
-// dummyInitScript is an init script that starts nothing. It forgets its state at a boot.
+// dummyInitScript is an init script that starts nothing. It keeps its state in r, the node's /run, which a boot
+// empties.
 func dummyInitScript(m *member, name string) string {
 	return fmt.Sprintf("#!/bin/sh\nf='%s/r/%s.on'\ncase $1 in start) : >\"$f\" ;; stop) rm -f \"$f\" ;; "+
 		"*) [ -e \"$f\" ] || exit 3 ;; esac\n", m.dir, name)
 }
 
-// install gives the nodes their cluster.conf and scripts.
+// install gives the nodes their cluster.conf and scripts. The file "enabled" makes a node start the cluster at boot.
 func (s *showcase) install(x *scene) error {
 	var errs []error
 	for _, m := range s.nodes {
@@ -69,8 +71,8 @@ func (s *showcase) install(x *scene) error {
 	return errors.Join(errs...)
 }
 
-// conf gives each node a failover domain that prefers it, and deals the services
-// out to these.
+// conf returns the cluster.conf. Each node has a failover domain that prefers it, and the services are assigned to
+// these domains in turn.
 func (s *showcase) conf(x *scene) string {
 	var b strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
@@ -111,8 +113,8 @@ func (s *showcase) isSettled(ctx context.Context) bool {
 		return false
 	}
 	for i, name := range s.services {
-		g := st.Service("service:" + name)
-		atHome := g != nil && g.State == api.ServiceStarted && int(g.Owner) == i%s.size+1
+		service, preferredNodeID := st.Service("service:"+name), i%s.size+1 // This is how conf assigns them.
+		atHome := service != nil && service.State == api.ServiceStarted && int(service.Owner) == preferredNodeID
 		if !atHome {
 			return false
 		}

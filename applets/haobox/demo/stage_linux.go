@@ -36,18 +36,18 @@ import (
 )
 
 const (
-	// enclosedDir is the demo's folder in an enclosure.
+	// enclosedDir is the demo's folder on an enclosed stage.
 	enclosedDir = "/mnt"
 	// loopbackNetwork is all that a demo without namespaces connects to.
 	loopbackNetwork = "127.0.0.0/8"
-	// stageAddress is where the simulated z/VM is in an enclosure.
+	// stageAddress is where the simulated z/VM is on an enclosed stage.
 	stageAddress = "172.17.16.254/24"
 	// exitNoStage is the status of a stage that could not be enclosed.
 	exitNoStage = 3
 	// minFreeBytes is the free space that a demo without namespaces needs. Our choice: it writes a tenth of that,
 	// mostly logs.
 	minFreeBytes = 4 << 20
-	// maxParentLength is how long the name of the folder may be in which it makes its own. A socket's path has at most
+	// maxParentLength bounds the path of the folder in which a demo makes its own. A socket's path has at most
 	// 107 bytes (unix(7)), and a demo adds "/d-0123456789/BILLING1/r/haobox/ricci-worker.sock".
 	maxParentLength = 107 - 49
 )
@@ -110,7 +110,7 @@ func (t tool) findSelf() (string, error) {
 	return self, nil
 }
 
-// runEnclosed runs the stage in namespaces, or else says why it cannot have them.
+// runEnclosed runs the stage in namespaces. If it cannot have them, whyNot gives the reason, and nothing was played.
 func (t tool) runEnclosed(ctx context.Context, order stageOrder) (whyNot string, err error) {
 	self, err := t.findSelf()
 	if err != nil {
@@ -122,8 +122,9 @@ func (t tool) runEnclosed(ctx context.Context, order stageOrder) (whyNot string,
 	case errors.Is(end.err, syscall.EPERM):
 		return "this process is not allowed to create them (CAP_SYS_ADMIN)", nil
 	case errors.Is(end.err, syscall.ENOSYS), errors.Is(end.err, syscall.EINVAL), errors.Is(end.err, syscall.ENOSPC):
-		no, _ := errors.AsType[syscall.Errno](end.err)
-		return "the kernel does not provide them (" + no.Error() + ")", nil
+		// These come from a kernel that lacks a kind of namespace, or has reached its limit for them (clone(2)).
+		errno, _ := errors.AsType[syscall.Errno](end.err)
+		return "the kernel does not provide them (" + errno.Error() + ")", nil
 	case end.ExitCode == exitNoStage:
 		return end.stderr, nil
 	}
@@ -136,6 +137,8 @@ func (t tool) runConfined(ctx context.Context, order stageOrder) error {
 	if err != nil {
 		return err
 	}
+	// The binary may be where only root can reach it, such as in root's home. So it is opened before root gives up its
+	// rights, and then copied into the demo's folder if the new user cannot run it.
 	program, err := os.Open(self)
 	if err != nil {
 		return err
@@ -144,7 +147,8 @@ func (t tool) runConfined(ctx context.Context, order stageOrder) error {
 	if order.LeftRoot, err = sandbox.LeaveRoot(); err != nil {
 		return err
 	}
-	room, needsCopy := uint64(minFreeBytes), unix.Access(self, unix.X_OK) != nil // It may be in root's home.
+	needsCopy := unix.Access(self, unix.X_OK) != nil
+	room := uint64(minFreeBytes)
 	if info, err := program.Stat(); err == nil && needsCopy {
 		room += uint64(info.Size())
 	}
@@ -198,16 +202,16 @@ func makeDirIn(parent string, room uint64) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	state, err := statedir.Open(dir) // The KSYS scripts refuse a folder that other users could replace.
+	// The demo runs the scripts of KSYS, which refuse a folder that other users could replace.
+	state, err := statedir.Open(dir) // This only tests the folder.
 	if err != nil {
 		return "", errors.Join(err, os.Remove(dir))
 	}
 	return dir, state.Close()
 }
 
-// startGuard has a process watch this one, and take away what the story in dir
-// leaves even if this process is killed: processes, frozen or not, and the
-// folder. tidy, called at the end, has the guard do that at once.
+// startGuard starts the guard for the demo in dir. The guard cleans up when its standard input closes, which happens
+// when tidy is called or this process dies. tidy waits until the guard is done.
 func (t tool) startGuard(ctx context.Context, self, dir string) (tidy func(), err error) {
 	if err := os.WriteFile(filepath.Join(dir, storyFile), nil, 0o600); err != nil {
 		return nil, err
@@ -217,7 +221,7 @@ func (t tool) startGuard(ctx context.Context, self, dir string) (tidy func(), er
 		return nil, err
 	}
 	defer r.Close()
-	// It has a process group of its own, where no Ctrl-C finds it.
+	// The guard has its own process group, so Ctrl-C does not reach it.
 	guard, err := t.env.Runner.Start(context.WithoutCancel(ctx), platform.Cmd{
 		Path: self, Args: []string{"haobox", "demo", "guard", dir}, Stdin: r, Dir: "/",
 		Env: t.stageEnviron(dir, false),
@@ -269,7 +273,8 @@ func (t tool) runStageProcess(ctx context.Context, self string, order stageOrder
 	return end
 }
 
-// verdict prints the logs of a stage that has failed, and returns its error, which is its last line.
+// verdict turns the end of a stage into the result of the command. The last line on the standard error of a failed
+// stage is its error. The lines before that are logs, which verdict prints.
 func (t tool) verdict(ctx context.Context, order stageOrder, end stageEnd) error {
 	switch {
 	case ctx.Err() != nil && order.Demo == luciDemo: // Ctrl-C is its normal end.
@@ -317,7 +322,7 @@ func commonEnviron(dir string, enclosed bool) []string {
 		"DBUS_SYSTEM_BUS_ADDRESS=unix:path=" + dir + "/no-bus"}
 }
 
-// runStage is the process that has the simulated z/VM and the nodes.
+// runStage is the main function of the stage, which starts the simulated z/VM and the nodes. text is a stageOrder.
 func (t tool) runStage(ctx context.Context, text string) error {
 	var order stageOrder
 	if err := json.Unmarshal([]byte(text), &order); err != nil {
@@ -329,7 +334,9 @@ func (t tool) runStage(ctx context.Context, text string) error {
 		return cmdline.Fail("find the running binary: %v", err)
 	}
 	x := &scene{tool: t, self: self, dir: order.Dir, order: order, zvmAddress: "127.0.0.1"}
-	if order.LeftRoot { // Root must not run what that user can write.
+	// x.enter begins the command that the demo suggests for looking into a node. Root must not run what the stage's
+	// user can write, so that command switches to this user.
+	if order.LeftRoot {
 		x.enter = fmt.Sprintf("setpriv --reuid=%d --regid=%[1]d --clear-groups ", sandbox.Nobody)
 	}
 	if order.Enclosed {

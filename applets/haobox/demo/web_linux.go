@@ -24,7 +24,8 @@ const (
 )
 
 // webScript returns the init script of a node's web server. A start returns when the server listens, and a stop when
-// it is gone. rgmanager limits both.
+// it is gone. rgmanager has a timeout for both. The start runs the server in the background, and succeeds if the first
+// line that the server prints is "listening". Otherwise that line is the server's error.
 func (x *scene) webScript(m *member, address string) string {
 	const script = `#!/bin/sh
 export %[1]s='%[2]s'
@@ -42,6 +43,7 @@ stop)
 status) running || exit 3 ;;
 esac
 `
+	// The script gets storyVariable so that the demo's cleanup finds the server, even if the demo is killed.
 	return fmt.Sprintf(script, storyVariable, x.dir, m.dir, address, m.name)
 }
 
@@ -54,7 +56,8 @@ func (t tool) serveWeb(ctx context.Context, address, node string) error {
 	fmt.Fprintln(t.env.Stdout, "listening")
 	page := func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "Hello from "+node) }
 	server := &http.Server{Handler: http.HandlerFunc(page), ReadHeaderTimeout: waitLimit}
-	defer context.AfterFunc(ctx, func() { server.Close() })()
+	stop := context.AfterFunc(ctx, func() { server.Close() })
+	defer stop()
 	return server.Serve(listener)
 }
 
@@ -112,7 +115,7 @@ func (c *client) awaitOtherPage(ctx context.Context, first response) outage {
 		switch {
 		case err != nil:
 			o.failures++
-		case next.page == first.page:
+		case next.page == first.page: // The old server still answers, so the outage has not begun.
 			o = outage{before: next}
 		default:
 			o.after = next

@@ -25,21 +25,25 @@ const (
 	spareGuest = "LINUX3"
 )
 
-// zvm is smapid as a child.
+// zvm is a running smapid, which is a child of this process.
 type zvm struct {
-	port   string
-	proc   platform.Process
-	ended  chan platform.Result
+	// port is the TCP port that fence agents connect to.
+	port string
+	proc platform.Process
+	// ended gets one value, when the process has ended.
+	ended chan platform.Result
+	// client controls the simulator through zvmSocket.
 	client smapid.Client
 }
 
-// startZVM starts smapid with further options, and waits until it listens on a port of the address at.
-func (t tool) startZVM(ctx context.Context, self, dir, at string, options ...string) (*zvm, error) {
-	const ready = "/ready" // dir is its root folder
+// startZVM starts smapid with further options, and waits until it listens on a free port of the IP address ip. self is
+// the running binary, and dir is the demo's folder. After a success, the caller must call stop.
+func (t tool) startZVM(ctx context.Context, self, dir, ip string, options ...string) (*zvm, error) {
+	const ready = "/ready" // smapid takes dir as its root folder, so the paths that it gets are below dir.
 	var errs bytes.Buffer
 	proc, err := t.env.Runner.Start(ctx, platform.Cmd{
 		Path: self, Grace: stopGrace, Stderr: &errs, Env: append(t.env.Environ(), host.RootVariable+"="+dir),
-		Args: append([]string{"smapid", "--listen", "tcp:" + at + ":0", "--authorize", "CMANAGER:SECRET",
+		Args: append([]string{"smapid", "--listen", "tcp:" + ip + ":0", "--authorize", "CMANAGER:SECRET",
 			"--control", zvmSocket, "--ready-file", ready}, options...),
 	})
 	if err != nil {
@@ -54,9 +58,8 @@ func (t tool) startZVM(ctx context.Context, self, dir, at string, options ...str
 	limit, stop := t.env.Clock.After(waitLimit)
 	defer stop()
 	for {
-		text, err := os.ReadFile(dir + ready)
-		if _, addr, ok := strings.Cut(string(text), at+":"); err == nil && ok {
-			z.port, _, _ = strings.Cut(strings.Fields(addr)[0], ",")
+		if port, ok := readyPort(dir+ready, ip); ok {
+			z.port = port
 			return z, nil
 		}
 		tick, stopTick := t.env.Clock.After(pollInterval)
@@ -78,8 +81,19 @@ func (t tool) startZVM(ctx context.Context, self, dir, at string, options ...str
 	}
 }
 
-// stop ends smapid.
+// readyPort returns the port from smapid's ready file, or false while there is no such file. smapid writes the file
+// atomically, with a line "listen SYSTEM tcp:IP:PORT", so the port is never missing.
+func readyPort(file, ip string) (port string, ok bool) {
+	text, err := os.ReadFile(file)
+	_, rest, found := strings.Cut(string(text), ip+":")
+	if err != nil || !found {
+		return "", false
+	}
+	return strings.Fields(rest)[0], true
+}
+
+// stop ends smapid, and waits for that. Call it only once.
 func (z *zvm) stop() {
-	_ = z.proc.Signal(os.Interrupt)
+	_ = z.proc.Signal(os.Interrupt) // It may have ended already.
 	<-z.ended
 }
