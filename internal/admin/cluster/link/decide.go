@@ -1,5 +1,8 @@
 // This file has the decisions: which addresses make a link, which link may be removed, and when a link counts as
 // connected. It does no I/O.
+//
+// Link 0 uses the nodes' own addresses, and always exists. Link N uses the Nth <altname> of each node. The functions
+// start from the configuration that is in force, in which validation has given all nodes the same number of these.
 
 package link
 
@@ -72,9 +75,10 @@ func linksOf(conf *config.Config, live cluster.Status) []Addresses {
 	for number := range links {
 		links[number] = Addresses{}
 		for _, n := range conf.Nodes {
-			a, notLiteral := netip.ParseAddr(n.Names()[number])
-			running, _ := live.Node(cluster.NodeID(n.ID))
-			if notLiteral != nil && number < len(running.Addresses) {
+			a, err := netip.ParseAddr(n.Names()[number])
+			isHostName := err != nil
+			running, _ := live.Node(cluster.NodeID(n.ID)) // A node that corosync does not know has no addresses.
+			if isHostName && number < len(running.Addresses) {
 				a, _ = netip.ParseAddr(running.Addresses[number]) // The engine has formatted it.
 			}
 			links[number][n.Name] = a

@@ -1,4 +1,6 @@
-// This file carries out the operations: it changes the configuration, and asks the members.
+// This file adds a heartbeat link to a running cluster, and removes one. A link is a network on which corosync
+// connects all nodes. Both are changes of cluster.conf. A View is what one node reports about its interfaces and its
+// links; after an addition, the views of all nodes must show the link as connected, or it is removed again.
 
 package link
 
@@ -36,8 +38,8 @@ const (
 // Handlers carries out the operations of this package on a node.
 type Handlers struct{ Node clusterops.Local }
 
-// Add succeeds only if corosync reports the link as connected between all nodes. A link that the cluster has already
-// is only tested, and stays even if it is down.
+// Add adds a link. It succeeds only if corosync reports the link as connected between all nodes. A link that the
+// cluster has already is only tested, and stays even if it is down.
 func (h Handlers) Add(ctx context.Context, in Addition) (out Result, err error) {
 	addresses, err := ParseAddresses(in.Addresses)
 	if err != nil {
@@ -58,7 +60,9 @@ func (h Handlers) Add(ctx context.Context, in Addition) (out Result, err error) 
 			return err
 		}
 		conf = config.Decode(doc)
-		views, err := h.inspect(ctx, conf) // A member that does not answer now could not confirm the link either.
+		// A member that does not answer now could not confirm the link either. After an error, views is a nil map,
+		// which gives no warnings.
+		views, err := h.inspect(ctx, conf)
 		warnings = views.SharedInterfaces(conf, live, out.Link)
 		return err
 	})
@@ -72,7 +76,7 @@ func (h Handlers) Add(ctx context.Context, in Addition) (out Result, err error) 
 	}
 	ctx = context.WithoutCancel(ctx) // An interrupted command must not leave an untested link behind.
 	err = h.connect(ctx, conf, out.Link, in)
-	if err != nil && out.Change.Changed {
+	if err != nil && out.Change.Changed { // Roll back only a link that this call has added.
 		return out, h.rollBack(ctx, out.Link, in, err)
 	}
 	out.Connected = err == nil
@@ -143,7 +147,8 @@ func (h Handlers) rollBack(ctx context.Context, number int, in Addition, failure
 	return fmt.Errorf("%v; the link was removed again", failure)
 }
 
-// Remove also closes the link's port. The members refuse the change if no remaining link connects them.
+// Remove removes a link, and closes its port in the firewalls. The members refuse the change if no remaining link
+// connects them.
 func (h Handlers) Remove(ctx context.Context, in Removal) (api.Change, error) {
 	if err := h.checkStack(); err != nil {
 		return api.Change{}, err
@@ -154,7 +159,7 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (api.Change, error) {
 func (h Handlers) remove(ctx context.Context, number int, o api.ApplyOptions) (api.Change, error) {
 	var before *config.Config
 	change, err := clusterops.Change(ctx, h.Node, o, func(doc *xmldoc.Document) error {
-		before = config.Decode(doc.Clone())
+		before = config.Decode(doc.Clone()) // Only the old configuration has the link's port.
 		return RemoveFrom(doc, number)
 	})
 	removed := err == nil && change.Changed && !o.Check
@@ -186,12 +191,13 @@ func (h Handlers) setFirewalls(ctx context.Context, conf *config.Config, ports P
 	}
 }
 
+// peers returns a client for all nodes of conf. Calls to this node go straight to h.
 func (h Handlers) peers(conf *config.Config) peer.Client {
 	local := rpc.Table{Inspect.Handle(h.Inspect), SetFirewall.Handle(h.SetFirewall)}
 	return peer.Client{Env: h.Node.Env, Conf: conf, Local: local}
 }
 
-// Inspect asks this node's kernel and corosync.
+// Inspect returns this node's View: the interface of each address, and the links on which it reaches each node.
 func (Handlers) Inspect(ctx context.Context, _ rpc.None) (v View, err error) {
 	v.Interfaces = map[string]string{}
 	for _, n := range host.Networks() {
@@ -201,7 +207,7 @@ func (Handlers) Inspect(ctx context.Context, _ rpc.None) (v View, err error) {
 	return v, err
 }
 
-// SetFirewall does nothing if firewalld is not running.
+// SetFirewall closes and opens ports on this node. It does nothing if firewalld is not running.
 func (h Handlers) SetFirewall(ctx context.Context, in Ports) (none rpc.None, err error) {
 	for _, port := range in.Close {
 		if err := firewall.ClosePort(ctx, h.Node.Env, port); err != nil {
