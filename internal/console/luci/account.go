@@ -2,7 +2,9 @@
 // party that has confirmed the user: luci's own password file, the system, or a provider of OpenID Connect. luci asks
 // the origin again every recheckInterval, so that a locked account or a new password ends the login.
 //
-// A "member" here is not a node. It is a user whom no administrator has added, and who gets in through a group.
+// A "member" here is not a node. It is a user whom no administrator has added, and who gets in through a group. Users
+// and groups both have their records in the folder "users". A record's Salt is random, and changes with the password.
+// root is a built-in administrator, who needs no record and can log in only until there is another administrator.
 
 package luci
 
@@ -41,7 +43,8 @@ const (
 	byOIDC   = "OpenID Connect"
 )
 
-// These are the values for the argument rules of Options.SystemAccount.
+// These are the values for the argument rules of Options.SystemAccount. With the rules, it also asks PAM whether the
+// account may log in now. That can reset PAM's count of wrong passwords, so it is never done for a stranger.
 const withLoginRules, withoutLoginRules = true, false
 
 // origin is who has confirmed the user of a login, and what they know of the account.
@@ -120,6 +123,7 @@ func (s *accountStore) addMember(u *user) error {
 		return s.save("users", u.Name, u)
 	}
 	// A person may log in for the first time in two browsers at once.
+	// Subject identifies a person at the provider of OpenID Connect, and is "" for a system account.
 	samePerson := err == nil && other.Member && other.Subject == u.Subject
 	if samePerson {
 		u.Salt = other.Salt
@@ -152,7 +156,8 @@ func (s *accountStore) verifyPassword(
 			return u, right, err
 		}
 	}
-	// The password is hashed even for a user who cannot log in, so that the time does not show which users exist.
+	// The password is hashed even for a user who cannot log in, so that the time does not show which users exist. For
+	// a user without a Hash, no password is right.
 	right = u.hasPassword(password)
 	return u, right && refused == nil, nil
 }
@@ -165,7 +170,7 @@ func (s *accountStore) userForPassword(name string) (u *user, refused error) {
 	if errors.Is(err, fs.ErrNotExist) && slices.ContainsFunc(s.stored("users"), isSystemGroup) {
 		u.Member, err = true, checkName("user", name)
 	}
-	if err != nil || !takesPassword(name) {
+	if err != nil || !takesPassword(name) { // The names of groups and of OpenID Connect users take no password.
 		return u, errWrongPassword
 	}
 	return u, s.admit(u, &origin{by: byLuci})
@@ -235,11 +240,7 @@ func (s *accountStore) recheck(ctx context.Context) {
 		}
 		if accounts[l.user] == nil {
 			accounts[l.user] = sync.OnceValues(func() (Account, error) {
-				if err := asking.take(ctx); err != nil {
-					return Account{}, err
-				}
-				defer asking.release()
-				return s.SystemAccount(ctx, l.user, withLoginRules)
+				return s.askSystemInTurn(ctx, asking, l.user)
 			})
 		}
 		ask := accounts[l.user]
@@ -247,10 +248,19 @@ func (s *accountStore) recheck(ctx context.Context) {
 	}
 }
 
+// askSystemInTurn asks the system about an account, as soon as one of the slots is free.
+func (s *accountStore) askSystemInTurn(ctx context.Context, asking slots, name string) (Account, error) {
+	if err := asking.take(ctx); err != nil {
+		return Account{}, err
+	}
+	defer asking.release()
+	return s.SystemAccount(ctx, name, withLoginRules)
+}
+
 // recheckLogin ends a login whose account has changed. If there is no answer about the account, the login stays
 // until unconfirmedLimit is over.
 func (s *accountStore) recheckLogin(l *login, ask func() (Account, error)) {
-	now, err := ask()
+	current, err := ask()
 	s.mu.Lock()
 	firstFailure := err != nil && l.unconfirmedSince.IsZero()
 	if firstFailure {
@@ -258,16 +268,17 @@ func (s *accountStore) recheckLogin(l *login, ask func() (Account, error)) {
 	} else if err == nil {
 		l.unconfirmedSince = time.Time{}
 	}
-	doubted := l.unconfirmedSince
+	unconfirmedSince := l.unconfirmedSince
 	s.mu.Unlock()
 	switch {
 	case firstFailure:
 		s.warn(fmt.Sprintf("find out whether %s may stay logged in, which is assumed for %v",
 			l.user, phrase.Duration(unconfirmedLimit)), err)
-	case err != nil && s.now().Sub(doubted) >= unconfirmedLimit:
+	case err != nil && s.now().Sub(unconfirmedSince) >= unconfirmedLimit:
 		s.endLogin(l, fmt.Errorf("the account could not be checked for %v", phrase.Duration(unconfirmedLimit)))
 	case err == nil:
-		if why := now.changeSince(l.account); why != nil {
+		why := current.changeSince(l.account)
+		if why != nil {
 			s.endLogin(l, why)
 		}
 	}
@@ -308,10 +319,10 @@ func (r accountPages) loginsPage() error {
 			who.Note = "This browser"
 		}
 		r.s.mu.Lock()
-		end, doubted := r.s.expiry(l), l.unconfirmedSince
+		end, unconfirmedSince := r.s.expiry(l), l.unconfirmedSince
 		r.s.mu.Unlock()
-		if !doubted.IsZero() {
-			by.Note = "The account has not been verified since " + timestamp(doubted)
+		if !unconfirmedSince.IsZero() {
+			by.Note = "The account has not been verified since " + timestamp(unconfirmedSince)
 		}
 		table.add(who, cell{Text: timestamp(l.beganAt)}, by, cell{Text: l.from}, cell{Text: timestamp(end)},
 			cell{Buttons: []button{

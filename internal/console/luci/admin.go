@@ -1,4 +1,7 @@
 // This file has the pages on which an administrator manages users, and the pages Preferences and About.
+//
+// A handler describes its change in r.action, and r.record writes that to the audit log. If the write fails, the
+// change is not made. A group has the same record and the same pages as a user.
 
 package luci
 
@@ -24,6 +27,7 @@ func userURL(name string) string { return "/admin/users/" + url.PathEscape(name)
 
 func (r accountPages) usersPage() error {
 	table := &card{Head: []string{"User or Group", "Role", "Own Permissions For", "Login"}}
+	// root is always listed, although it needs no file.
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.s.stored("users"), root)))) {
 		u, err := r.s.user(name) // Even with an error, u is a user with that name.
 		role := cell{Text: capital(cmp.Or(u.Role, "none"))}
@@ -63,7 +67,7 @@ func (s *accountStore) loginMethod(u *user) cell {
 
 // setTypedPassword sets the password if one was typed.
 func (u *user) setTypedPassword(f *field) error {
-	if f.Sealed == "" {
+	if f.Sealed == "" { // Sealed is set only for a password that the user has typed.
 		return nil
 	}
 	return u.setPassword(f.Value)
@@ -92,6 +96,8 @@ func (r accountPages) addUserPage() error {
 	})
 }
 
+// permissionSection has a checkbox for each permission in all, which is ticked if it is in has. prefix keeps the
+// names of the fields apart when a form has several such sections.
 func permissionSection(title, prefix string, all []option, has []access.Permission) *section {
 	s := &section{Title: title}
 	for _, o := range all {
@@ -110,7 +116,7 @@ func (r accountPages) grant(s *section, has []access.Permission) []access.Permis
 		if !f.changed() {
 			continue
 		}
-		if f.Attr == servicesAttr {
+		if f.Attr == servicesAttr { // This is not a box, but a list of the services that the user may run.
 			has = r.grantServices(f, has)
 			continue
 		}
@@ -171,7 +177,7 @@ func (r accountPages) userPage() error {
 func (r accountPages) saveUser(u *user, global, account *section, clusters []*section) error {
 	r.action = fmt.Sprintf("Change user %s; role=%s; new password: %t",
 		u.Name, account.get("role").Value, account.get("password").on())
-	lock := account.get("locked")
+	lock := account.get("locked") // If the form lacks a field, get returns an empty one, which is unchanged.
 	if lock.changed() {
 		r.action += fmt.Sprintf("; locked=%t", lock.on())
 		// These calls end the logins and tokens of a locked user, so that an unlock does not bring them back.

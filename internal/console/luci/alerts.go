@@ -1,3 +1,7 @@
+// This file has the page Alerts, with its dialogs and its test. An alert is an <alert> in the <logging> of
+// cluster.conf, which sends the cluster's events to a webhook or a program. The page lists those of the draft:
+// cluster.conf with the user's pending changes.
+
 package luci
 
 import (
@@ -45,18 +49,20 @@ func (r configPages) alertsPage() error {
 // alertKinds are the receivers of alerts, by the attribute that names one.
 var alertKinds = []option{{"url", "Webhook"}, {"program", "Program"}}
 
+// alertSection returns the fields for an alert of one of alertKinds, and one for each other attribute that e has.
 func alertSection(kind string, e *xmldoc.Element) *section {
-	fields := []field{nameField("Name", e),
-		{Attr: "program", Label: "Full Path to Program", Required: true,
-			Help: "It must be on every node. It runs as root, and gets the event on its standard input."}}
+	fields := []field{nameField("Name", e)}
 	if kind == "url" {
-		fields[1] = field{Attr: "url", Label: "URL", Required: true,
-			Help: "It receives each event as JSON. The URL is treated as a password; " +
-				"secret:NAME keeps it out of cluster.conf."}
 		fields = append(fields,
+			field{Attr: "url", Label: "URL", Required: true,
+				Help: "It receives each event as JSON. The URL is treated as a password; " +
+					"secret:NAME keeps it out of cluster.conf."},
 			field{Attr: "secret", Label: "Signing Key", Advanced: true, Help: "As in Standard Webhooks."},
 			field{Attr: "proxy", Label: "Proxy", Advanced: true, Help: "For example: http://proxy.example.com:3128"},
 			field{Attr: "ssl_ca", Label: "File of Trusted Certificates", Advanced: true, Default: "those of the node"})
+	} else {
+		fields = append(fields, field{Attr: "program", Label: "Full Path to Program", Required: true,
+			Help: "It must be on every node. It runs as root, and gets the event on its standard input."})
 	}
 	fields = append(fields,
 		field{Attr: "events", Label: "Events", Default: "all",
@@ -66,6 +72,7 @@ func alertSection(kind string, e *xmldoc.Element) *section {
 	return bind(labelOf(alertKinds, kind), "", e, withRest(fields, e)...)
 }
 
+// addAlertDialog first asks for the kind of receiver, and then shows the fields for that kind.
 func (r configPages) addAlertDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	const title = "Add an Alert"
 	if labelOf(alertKinds, r.dialogs.chosen()) == "" {
@@ -73,7 +80,7 @@ func (r configPages) addAlertDialog(_, _ *xmldoc.Element) (*dialog, error) {
 	}
 	s := alertSection(r.dialogs.chosen(), xmldoc.NewElement("alert"))
 	return newDialog(title, func(e *editor) string {
-		e.fail(checkName("alert", s.get("name").Value))
+		e.fail(checkName("alert", s.get("name").Value)) // A nil error is ignored. After any other, e does nothing.
 		e.ccs("addalert", s.attributes("")...)
 		return "Add alert " + s.get("name").Value
 	}, s), nil

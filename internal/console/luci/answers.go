@@ -1,4 +1,5 @@
-// This file has the handlers of those operations of the API that do not post the form of a page.
+// This file has the handlers of those operations of the API that do not post the form of a page. Each takes its
+// decoded input, and returns what is sent as JSON. The caller has checked the token and the permission.
 
 package luci
 
@@ -21,6 +22,8 @@ func (r accountPages) getAbout(none) (webapi.About, error) {
 	return webapi.About{Release: release.String(), Token: r.api.token.Token}, nil
 }
 
+// listUsers returns the users and groups, and root, which needs no file. Their permissions are in the words that
+// changePermissions takes.
 func (r accountPages) listUsers(none) (all []webapi.User, err error) {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(append(r.s.stored("users"), root)))) {
 		u, err := r.s.user(name)
@@ -32,7 +35,7 @@ func (r accountPages) listUsers(none) (all []webapi.User, err error) {
 			word := strings.Replace(string(p), string(access.Administer), "admin", 1)
 			out.Permissions = append(out.Permissions, word)
 		}
-		out.Permissions = append(out.Permissions, strings.Fields(u.Role)...)
+		out.Permissions = append(out.Permissions, strings.Fields(u.Role)...) // This adds nothing for the role "".
 		for _, cluster := range slices.Sorted(maps.Keys(u.Clusters)) {
 			for _, p := range u.Clusters[cluster] {
 				out.Permissions = append(out.Permissions, cluster+"."+string(p))
@@ -43,6 +46,7 @@ func (r accountPages) listUsers(none) (all []webapi.User, err error) {
 	return all, nil
 }
 
+// changePermissions returns the handler that grants permissions, or with give false the one that revokes them.
 func changePermissions(give bool) func(accountPages, webapi.Permissions) (webapi.Outcome, error) {
 	return func(r accountPages, in webapi.Permissions) (out webapi.Outcome, err error) {
 		name := r.PathValue("name")
@@ -60,7 +64,7 @@ func changePermissions(give bool) func(accountPages, webapi.Permissions) (webapi
 }
 
 func (r accountPages) listLogins(none) (all []webapi.Login, err error) {
-	for _, l := range r.s.pruneLogins() {
+	for _, l := range r.s.pruneLogins() { // It returns the logins that are still valid.
 		all = append(all, webapi.Login{ID: l.id, User: l.user, From: l.from, By: l.by, Since: l.beganAt})
 	}
 	slices.SortFunc(all, func(a, b webapi.Login) int { return b.Since.Compare(a.Since) })
@@ -69,7 +73,7 @@ func (r accountPages) listLogins(none) (all []webapi.Login, err error) {
 
 func (r accountPages) listAudit(in webapi.AuditQuery) (all []auditEntry, err error) {
 	const most = 1000
-	r.s.writeFoldedCounts(allCounts)
+	r.s.writeFoldedCounts(allCounts) // Repeated refusals are only counted in memory. The search must find them too.
 	found := 0
 	err = r.s.searchAudit(r.Context(), in.Words, func(e auditEntry) (more bool) {
 		found++
@@ -106,6 +110,7 @@ func (r clusterAnswers) listTasks(none) (all []webapi.Task, err error) {
 	return all, nil
 }
 
+// listContacts returns the nodes that luci is connected to, each with its status or the reason why it has none.
 func (r clusterAnswers) listContacts(none) (all []webapi.Contact, err error) {
 	for _, p := range r.scope.state.peers {
 		c := webapi.Contact{Name: p.Name, Host: p.Host, Port: p.Port, Fingerprint: p.Fingerprint}
@@ -132,6 +137,7 @@ func (r clusterAnswers) listDaemons(none) (all []webapi.Daemon, err error) {
 	return all, err
 }
 
+// diffLines returns the lines that differ between two configurations, each after its mark, for the audit log.
 func diffLines(base, doc *xmldoc.Document) (lines []string) {
 	for _, l := range confchange.Diff(base, doc) {
 		if l.Mark != "" {

@@ -1,5 +1,9 @@
 // This file serves the operations of operations.go. It shares authorize, the audit log and the admission with the
-// pages, but takes only a token and never a cookie, so another site cannot make a browser call it.
+// pages, but takes only a token and never a cookie, so another site cannot make a browser call it. The admission
+// bounds how many requests for one cluster have their turn at a time.
+//
+// Many operations reuse the handler of a page: the JSON input is turned into a posted form (fillForm), and the page
+// that the handler shows is turned into an answer or an error (answerWith).
 
 package luci
 
@@ -45,20 +49,26 @@ type none = struct{}
 
 // action is an operation that posts the form of a page, so the two cannot differ.
 func action[In any](id, pattern, summary string, pages ...string) operation {
-	return operation{id, pattern, summary, pages, reflect.TypeFor[In](), reflect.TypeFor[webapi.Outcome](), nil}
+	return operation{
+		id: id, pattern: pattern, summary: summary, pages: pages,
+		in: reflect.TypeFor[In](), out: reflect.TypeFor[webapi.Outcome](),
+	}
 }
 
 // typed is an operation with a handler of its own.
 func typed[H handler[H], In, Out any](
 	id, pattern, summary string, run func(H, In) (Out, error), pages ...string,
 ) operation {
-	return operation{id, pattern, summary, pages, reflect.TypeFor[In](), reflect.TypeFor[Out](),
-		func(r *request, in any) (any, error) { return run(as[H](r), *in.(*In)) }}
+	return operation{
+		id: id, pattern: pattern, summary: summary, pages: pages,
+		in: reflect.TypeFor[In](), out: reflect.TypeFor[Out](),
+		run: func(r *request, in any) (any, error) { return run(as[H](r), *in.(*In)) },
+	}
 }
 
 // download is an operation whose page sends a file.
 func download[In any](id, pattern, summary string, pages ...string) operation {
-	return operation{id, pattern, summary, pages, reflect.TypeFor[In](), nil, nil}
+	return operation{id: id, pattern: pattern, summary: summary, pages: pages, in: reflect.TypeFor[In]()}
 }
 
 // page returns the route whose permission the operation needs. Each operation must name an existing route first.
@@ -128,7 +138,7 @@ func (r apiRequest) handleCall(to route) {
 	r.failure = cmp.Or(err, r.failure)
 	r.recordOutcome()
 	if r.api.streamed || h.Get("Content-Disposition") != "" {
-		return // The page has sent its file, or a part that is shorter than it has said.
+		return // The answer has begun. If a download has failed, the client sees that bytes are missing.
 	}
 	if r.failure != nil {
 		r.api.answer = r.describeFailure()
@@ -142,7 +152,7 @@ func (r apiRequest) handleCall(to route) {
 	_ = out.Encode(r.api.answer) // The client may be gone.
 }
 
-// dispatchCall is dispatch for the API.
+// dispatchCall checks the token and the permission, waits for the request's turn, and serves the route.
 func (r apiRequest) dispatchCall(to route) error {
 	if err := r.signIn().identifyByToken(); err != nil {
 		return err
@@ -158,7 +168,7 @@ func (r apiRequest) dispatchCall(to route) error {
 		return r.noteRefusal(to, err)
 	}
 	ctx := r.Context()
-	if r.acts() {
+	if r.acts() { // A change goes on if the client leaves, so it gets the context of the server.
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(r.s.ctx, actionLimit)
 		defer cancel()
@@ -255,7 +265,7 @@ func fillForm(to url.Values, in reflect.Value) {
 			to.Set(name, tick(v))
 		case []string:
 			to[name] = v
-		case []webapi.Host:
+		case []webapi.Host: // These become the rows of nodeRows. "trusted" has the certificates that the user accepts.
 			for i, h := range v {
 				n, row := Node{Host: cmp.Or(h.Host, h.Name), Port: cmp.Or(h.Port, ricci.Port)}, strconv.Itoa(i)
 				to.Set("hostname"+row, h.Name)
@@ -270,7 +280,8 @@ func fillForm(to url.Values, in reflect.Value) {
 	}
 }
 
-// answerWith is show for the API. A page with a form is a question or a refusal; any other is a result.
+// answerWith turns a page into the outcome of a call. Its notices and tables become notices. A page with a form is a
+// question or a refusal, so it becomes an error: the input is invalid, or a confirmation is missing.
 func (r apiRequest) answerWith(p *page) error {
 	for _, n := range p.Notices {
 		r.notify(n.Level, "%s", n.Text)
@@ -423,7 +434,8 @@ func (r apiRequest) withoutSecrets(answer any) (any, error) {
 	return copied.Interface(), nil
 }
 
-// hideTexts applies hide to the free texts in a value. It makes nil lists empty, because the description has no null.
+// hideTexts applies hide to the free texts in a value. It makes nil lists and maps empty, because the OpenAPI
+// description allows no null.
 func hideTexts(v reflect.Value, hide func(string) string) {
 	switch v.Kind() {
 	case reflect.Pointer:

@@ -1,6 +1,9 @@
 // This file gives each operation of the node API an address in luci's API. luci checks the user's permissions, writes
 // the audit log, and forwards the call to a node. Clients see cluster.conf only with its secrets masked, so luci puts
 // the secrets back into an input, and masks them in the reply.
+//
+// A row describes one operation. A query is an operation that changes nothing. r.action is what the audit log says
+// about the request; noteRefusal sets it for a refused change, and returns the error that it was given.
 
 package luci
 
@@ -27,7 +30,8 @@ import (
 // nodePattern is the address of an operation of the node API, below webapi.Prefix.
 const nodePattern = "/clusters/{cluster}/{operation}"
 
-// nodeRoute returns the route for the operation in the address.
+// nodeRoute returns the route for the operation in the address. If that cannot be called, the route only reports why.
+// It does so to users who may view the cluster, and nobody else.
 func (r apiRequest) nodeRoute(table rpc.Table) route {
 	row, err := table.Find(r.PathValue("operation"))
 	switch {
@@ -63,7 +67,7 @@ type nodeCall struct {
 	in any
 	// on is the node that the options name, or nil.
 	on *peer
-	// secrets has those of the cluster, and those of a cluster.conf in the input.
+	// secrets masks the secrets of the cluster, and those of a cluster.conf in the input.
 	secrets *config.Redactor
 }
 
@@ -169,19 +173,19 @@ func (r *nodeCall) unmaskInput() (diff []string, err error) {
 	if file == nil {
 		return nil, nil
 	}
-	b, err := r.scope.c.basis(r.Context())
+	current, err := r.scope.c.basis(r.Context())
 	if err != nil {
 		return nil, err
 	}
-	doc, err := as[masker](r.request).unmask(b.doc, string(*file))
+	doc, err := as[masker](r.request).unmask(current.doc, string(*file))
 	if err != nil {
 		return nil, invalid(err)
 	}
-	if !slices.Equal(nodeNames(b.doc), nodeNames(doc)) && !r.may(access.ChangeNodes) {
+	if !slices.Equal(nodeNames(current.doc), nodeNames(doc)) && !r.may(access.ChangeNodes) {
 		return nil, fmt.Errorf("change the list of nodes: %w", errForbidden)
 	}
-	*file, r.secrets = clusterops.XMLOf(doc), config.RedactorOf(b.doc, doc)
-	return diffLines(b.doc, doc), nil
+	*file, r.secrets = clusterops.XMLOf(doc), config.RedactorOf(current.doc, doc)
+	return diffLines(current.doc, doc), nil
 }
 
 // readQuery reads the parameters of an address into the structs that into points to. It refuses an unknown one.
@@ -204,7 +208,7 @@ func readQuery(raw string, into ...any) error {
 			values.Del(name)
 		}
 	}
-	for name := range values {
+	for name := range values { // Only unknown parameters are left. It is enough to name one.
 		return fmt.Errorf("this operation has no parameter %.40q in its address", name)
 	}
 	return err
@@ -241,7 +245,8 @@ func failureOf(reply rpc.Reply, err error) error {
 	return err
 }
 
-// forwardQuery forwards a call that changes nothing. One that may wait for hours must not keep pages from their turn.
+// forwardQuery forwards a call that changes nothing. Only a few requests for a cluster are served at a time. So a call
+// that may wait for hours gives up its turn, and takes one of the separate slots for such calls, if one is free.
 func (r *nodeCall) forwardQuery(ctx context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
 	if r.row.TimeLimit() > actionLimit {
 		following := r.scope.admission().following
@@ -259,7 +264,8 @@ func (r *nodeCall) forwardQuery(ctx context.Context, call rpc.Request, progress 
 	return c.endpoint(r.row.Spec, r.on, r.in).Call(ctx, call, func(line string) { progress(c.forAllUsers(line)) })
 }
 
-// forwardChange forwards a call as a job, and waits for as long as the client does.
+// forwardChange forwards a call as a job, which goes on in the background if the client leaves. It waits for as long
+// as the client does. The job writes reply and callErr, and they are read only after it has ended.
 func (r *nodeCall) forwardChange(_ context.Context, call rpc.Request, progress func(string)) (rpc.Reply, error) {
 	var reply rpc.Reply
 	var callErr error

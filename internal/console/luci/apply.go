@@ -3,6 +3,9 @@
 //  2. The user's pages show the draft: the newest cluster.conf with these changes replayed on it.
 //  3. Review shows the result, and has the cluster test it on its nodes (the preflight).
 //  4. Apply sends it, unless the configuration or the changes differ from those that the user has reviewed.
+//
+// Review and Apply do not build on luci's copy of cluster.conf, but on a basis: the file as a node has it at that
+// moment, together with that node. The level of a notice decides what it means: bad refuses, and busy only warns.
 
 package luci
 
@@ -67,13 +70,14 @@ func (r configChanges) propose(draft *xmldoc.Document, submit func(*editor) (tit
 		return err
 	}
 	for _, issue := range edit.NewIssues(draft, doc, config.Options{Rules: r.scope.rules()}).All {
-		if issue.Schema {
+		if issue.Schema { // The grammar forbids the value.
 			return errors.New(issue.Message())
 		}
 	}
 	return r.queue(change{Title: title, Commands: e.commands})
 }
 
+// queue writes a change to the audit log, and adds it to the user's pending changes.
 func (r configChanges) queue(c change) error {
 	if len(r.pending()) >= maxPending {
 		return errors.New("you have too many pending changes; apply or discard them first")
@@ -321,16 +325,18 @@ func (r configPages) reviewPage() error {
 		v.effects = []notice{{idle, "Nothing happens, because the cluster refuses the change."}}
 	}
 	p.Cards = []*card{{Title: "Checks", Notices: v.findings, Half: true},
-		{Title: "What Will Happen", Notices: v.effects, Half: true},
-		steps, {Title: "Changes to cluster.conf", Lines: confchange.Diff(v.base, v.doc)}, commands}
+		{Title: "What Will Happen", Notices: v.effects, Half: true}}
 	if len(v.verdict) > 0 {
-		p.Cards = slices.Insert(p.Cards, 2, &card{Title: "In the Running Cluster", Notices: v.verdict})
+		p.Cards = append(p.Cards, &card{Title: "In the Running Cluster", Notices: v.verdict})
 	}
+	diff := &card{Title: "Changes to cluster.conf", Lines: confchange.Diff(v.base, v.doc)}
+	p.Cards = append(p.Cards, steps, diff, commands)
 	return r.show(p)
 }
 
 // reviewButtons returns what the user can do after a review, in words and as buttons.
 func (r configPages) reviewButtons(v *review) (lead string, all []button) {
+	// The digest covers the passwords in cluster.conf, so the browser gets it only encrypted.
 	reviewed := r.s.seal("review", v.digest)
 	lead = "These changes cannot be applied. Fix the problems that the checks found, or discard the changes."
 	all = []button{{Label: "Discard All", Post: r.scope.url("discard")}}
@@ -353,6 +359,7 @@ func (r configPages) apply() error {
 			Form: &form{Intro: forceWarning, Button: "Apply Anyway", Back: r.scope.url("review")}}, noWord)
 	}
 	r.action = "Apply"
+	// r.failure goes into the audit log. A change on which the cluster is still working does not count as a failure.
 	r.failure = r.changes.unlessStillRunning(r.changes.applyPending(force))
 	if r.failure != nil && len(r.changes.pending()) > 0 {
 		r.notify(bad, "%s Your changes are kept.", sentence(r.failure))
@@ -403,15 +410,16 @@ func (r configPages) syncNodes() error {
 		return err
 	}
 	newest := b.doc
-	if !b.stopped {
+	if !b.stopped { // The basis of a running cluster is its active file, and a node may have a newer one.
 		newest, err = r.scope.c.fileOf(r.Context(), r.scope.state.source())
 		if err != nil {
 			return err
 		}
 	}
 	r.action = fmt.Sprintf("Send version %d to all nodes", config.VersionOf(newest))
-	if r.FormValue("version") != strconv.Itoa(config.VersionOf(newest)) ||
-		config.VersionOf(newest) < config.VersionOf(b.doc) {
+	userSawIt := r.FormValue("version") == strconv.Itoa(config.VersionOf(newest))
+	isOutdated := config.VersionOf(newest) < config.VersionOf(b.doc)
+	if !userSawIt || isOutdated {
 		return errors.New("the configuration has changed since you opened the page; check it again")
 	}
 	if err := r.record(); err != nil {

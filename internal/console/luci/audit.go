@@ -1,3 +1,19 @@
+// This file decides what goes into the audit log; auditfile.go keeps the files. An action is written down before it
+// happens, or else it is refused, so that neither a crash nor a full disk hides it. It has up to three kinds of lines,
+// with one ID: "begin" when the request arrives, "act" when the handler knows what it will do, and "end".
+//
+// A request writes these lines:
+//   - One that only looks: none.
+//   - A POST or a download: "begin" from recordArrival, "act" from each call of record by its handler, and "end".
+//     If it has only shown a form or a question, the last line is "no action".
+//   - One that is refused before it begins, a login or a logout: one line without an ID, from writeUnannounced.
+//
+// Two fields of the request decide that. r.recorded.ID is set once the "begin" line is written. r.action is the text
+// for the next line, and is "" while there is nothing to say beyond the "begin" line.
+//
+// Nobody can fill the disk. Each user has a budget of bytes that refills over a day. Refusals, which anybody can
+// cause, are folded: beyond a rate they are only counted, and the count is written later.
+
 package luci
 
 import (
@@ -17,22 +33,6 @@ import (
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
-
-// This file decides what goes into the audit log; auditfile.go keeps the files. An action is written down before it
-// happens, or else it is refused, so that neither a crash nor a full disk hides it. It has up to three kinds of lines,
-// with one ID: "begin" when the request arrives, "act" when the handler knows what it will do, and "end".
-//
-// A request writes these lines:
-//   - One that only looks: none.
-//   - A POST or a download: "begin" from recordArrival, "act" from each call of record by its handler, and "end".
-//     If it has only shown a form or a question, the last line is "no action".
-//   - One that is refused before it begins, a login or a logout: one line without an ID, from writeUnannounced.
-//
-// Two fields of the request decide that. r.recorded.ID is set once the "begin" line is written. r.action is the text
-// for the next line, and is "" while there is nothing to say beyond the "begin" line.
-//
-// Nobody can fill the disk. Each user has a budget of bytes that refills over a day. Refusals, which anybody can
-// cause, are folded: beyond a rate they are only counted, and the count is written later.
 
 // auditEntry is a line of the audit log.
 type auditEntry struct {
@@ -161,7 +161,8 @@ func (r *request) describe() string {
 	return quoted(text, maxQuoted)
 }
 
-// quoted is a text of somebody else, short and without passwords.
+// quoted returns somebody else's text without passwords, and cut to limit bytes. The first cut, at twice the limit,
+// bounds the work of searching for passwords.
 func quoted(text string, limit int) string {
 	return fold.Short(config.WithoutPasswords(text[:min(len(text), 2*limit)]), limit)
 }
@@ -173,10 +174,11 @@ func quoted(text string, limit int) string {
 func (r *request) record(details ...string) error {
 	e, allowed := r.newAuditEntry(actStep, cmp.Or(r.action, r.describe())), overdraft
 	e.Detail = strings.Join(details, "; ")
-	if !r.hasBegun() {
+	if !r.hasBegun() { // The first line of a request is its "begin" line, which gets no overdraft.
 		e.ID, e.Step, allowed = newAuditID(), beginStep, 0
 	}
-	if over := r.timeOverBudget(); over > allowed {
+	over := r.timeOverBudget()
+	if over > allowed {
 		r.action = ""
 		return fmt.Errorf("nothing was done: you have used up your share of the audit log; "+
 			"wait %v, or ask somebody else",
@@ -365,12 +367,13 @@ func (r accountPages) auditPage() error {
 		if found > from && len(table.Rows) < pageSize {
 			table.add(e.row()...)
 		}
-		return found-from <= pageSize
+		return found-from <= pageSize // One entry beyond the page shows that there is a next page.
 	})
 	if err != nil {
 		return fmt.Errorf("read the audit log: %w", err)
 	}
-	if _, to := r.pageRange(p, found); to < found { // nobody has counted the rest
+	_, to := r.pageRange(p, found)
+	if to < found { // The search has stopped early, so found is not the total, and the page must not show it.
 		p.Range = fmt.Sprintf("%d to %d", from+1, to)
 	}
 	return r.show(p)

@@ -1,4 +1,7 @@
 // This file writes, rotates and searches the files of the audit log. audit.go decides what goes into them.
+//
+// An action has several lines with one ID: "begin" and perhaps "act" before it happens, and "end" after it. A line
+// without an ID and a step, such as that of a login, stands alone.
 
 package luci
 
@@ -63,11 +66,12 @@ func (s *commonState) writeAudit(e auditEntry) (int, error) {
 // toJournal logs a line with fields to search by. A long one comes in parts.
 func (s *commonState) toJournal(e auditEntry, line string) {
 	log := s.Env.Log.With(platform.FieldsKey, true)
-	for field := range slices.Chunk(
-		[]string{"id", e.ID, "step", e.Step, "user", e.User, "from", e.From, "cluster", e.Cluster,
-			"action", quoted(e.Action, maxOutcome), "error", e.Error}, 2) {
-		if field[1] != "" {
-			log = log.With("luci_"+field[0], field[1])
+	for _, f := range []struct{ name, value string }{
+		{"id", e.ID}, {"step", e.Step}, {"user", e.User}, {"from", e.From}, {"cluster", e.Cluster},
+		{"action", quoted(e.Action, maxOutcome)}, {"error", e.Error},
+	} {
+		if f.value != "" {
+			log = log.With("luci_"+f.name, f.value)
 		}
 	}
 	for head := "audit: "; line != ""; head = "audit, continued: " {
@@ -80,6 +84,8 @@ func (s *commonState) toJournal(e auditEntry, line string) {
 	}
 }
 
+// appendAudit appends a line to the current file, after a rotation if that is due. With sync, the line is on the disk
+// when it returns.
 func (s *commonState) appendAudit(line []byte, sync bool) (n int, err error) {
 	s.auditLog.file.Lock()
 	defer s.auditLog.file.Unlock()
@@ -114,7 +120,7 @@ func (s *commonState) appendAudit(line []byte, sync bool) (n int, err error) {
 	return n, err
 }
 
-// syncFolder makes the name of a new file last.
+// syncFolder makes the folder's entry for a new file survive a crash.
 func (s *commonState) syncFolder() error {
 	dir, err := s.Env.FS.Open(s.Dir)
 	if err != nil {
@@ -130,7 +136,7 @@ func (s *commonState) rotateAudit() error {
 		return err
 	}
 	at := s.now().UTC()
-	for slices.Contains(old, s.auditFile()+at.Format(auditStamp)) {
+	for slices.Contains(old, s.auditFile()+at.Format(auditStamp)) { // Never overwrite an older file.
 		at = at.Add(time.Millisecond)
 	}
 	for _, name := range old {
@@ -158,7 +164,7 @@ func (s *commonState) oldAudits() (names []string, err error) {
 const fromNewest, fromOldest = true, false
 
 // eachAudit passes the files of the audit log to read, one after the other, until that
-// returns an error. io.EOF only ends it.
+// returns an error. read returns io.EOF to stop early, which is not a failure.
 func (s *commonState) eachAudit(newestFirst bool, read func(io.Reader) error) error {
 	s.auditLog.file.Lock() // a rotation between these two would hide a file
 	names, listErr := s.oldAudits()
@@ -173,7 +179,7 @@ func (s *commonState) eachAudit(newestFirst bool, read func(io.Reader) error) er
 	if newestFirst {
 		slices.Reverse(names)
 	}
-	one := func(name string) (err error) {
+	readFile := func(name string) (err error) {
 		f := current
 		if name != s.auditFile() {
 			if f, err = s.Env.FS.Open(name); err != nil {
@@ -185,16 +191,18 @@ func (s *commonState) eachAudit(newestFirst bool, read func(io.Reader) error) er
 		if err != nil {
 			return err
 		}
-		return read(io.LimitReader(f, info.Size()))
+		return read(io.LimitReader(f, info.Size())) // The current file may grow while it is read.
 	}
 	for _, name := range names {
-		if err := one(name); errors.Is(err, io.EOF) {
+		err := readFile(name)
+		if errors.Is(err, io.EOF) {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 	}
-	return listErr
+	return listErr // A failure to list the old files has not kept the current one from being read.
 }
 
 // copyAudit writes all files, oldest first.
@@ -208,7 +216,7 @@ func (s *commonState) copyAudit(to io.Writer) error {
 // searchAudit calls found with each action that contains the words, newest first, until
 // that returns false. It joins the lines of an action, and holds one file in memory.
 func (s *commonState) searchAudit(ctx context.Context, words string, found func(auditEntry) (more bool)) error {
-	later := joiner{}
+	actions := joiner{}
 	return s.eachAudit(fromNewest, func(f io.Reader) error {
 		text, err := io.ReadAll(f)
 		for len(text) > 0 && err == nil {
@@ -216,10 +224,9 @@ func (s *commonState) searchAudit(ctx context.Context, words string, found func(
 			var line auditEntry
 			// An empty line, or half a line that a full disk or a crash has left, is skipped.
 			if json.Unmarshal(text[start+1:], &line) == nil {
-				if e, whole := later.add(line); whole && e.has(words) {
-					if !found(e) {
-						return io.EOF
-					}
+				e, whole := actions.add(line)
+				if whole && e.has(words) && !found(e) {
+					return io.EOF
 				}
 			}
 			text, err = text[:max(0, start)], ctx.Err()
@@ -240,10 +247,10 @@ type joiner map[string]auditEntry
 // request that has only shown a form is left out.
 func (j joiner) add(e auditEntry) (_ auditEntry, whole bool) {
 	first := e.Step == beginStep || e.Step == noStep
-	if l, has := j[e.ID]; has {
-		e.Step, e.Error = l.Step, l.Error
-		e.Cluster, e.Action = cmp.Or(l.Cluster, e.Cluster), cmp.Or(l.Action, e.Action)
-		e.Detail = strings.Trim(e.Detail+"; "+l.Detail, "; ")
+	if later, ok := j[e.ID]; ok { // The later lines have the result, and the more precise text.
+		e.Step, e.Error = later.Step, later.Error
+		e.Cluster, e.Action = cmp.Or(later.Cluster, e.Cluster), cmp.Or(later.Action, e.Action)
+		e.Detail = strings.Trim(e.Detail+"; "+later.Detail, "; ")
 	}
 	if !first {
 		j[e.ID] = e

@@ -1,4 +1,7 @@
 // This file checks a user's permissions. dispatch calls authorize for each request that needs a login.
+//
+// "root" has two meanings here. The user root is luci's built-in administrator. The permission access.Root marks the
+// operations that only root on a node may call.
 
 package luci
 
@@ -39,7 +42,8 @@ func (r *clusterScope) mayRunService(name string) bool {
 	if r.may(access.RunServices) || r.may(access.RunService(name)) {
 		return true
 	}
-	// A grant for a clone covers its instances.
+	// A grant for a clone covers its instances: groupOf turns "pg@n1" into "pg". r.state is nil if the address names
+	// no cluster.
 	return r.state != nil && r.may(access.RunService(groupOf(r.state.conf, name)))
 }
 
@@ -48,7 +52,7 @@ func (u *user) may(p access.Permission, cluster string) bool {
 	if p == access.Root {
 		return false // Only root on a node has it, and no user of luci.
 	}
-	if !u.withinLimit(p, cluster) {
+	if !u.withinLimit(p, cluster) { // A token can be limited to a role, which restricts even an administrator.
 		return false
 	}
 	own := access.Grants{Global: u.Global, Role: u.Role, Clusters: u.Clusters}

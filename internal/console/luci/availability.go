@@ -33,14 +33,15 @@ var stateLevels = map[availability.State]level{
 	availability.Down: bad, availability.Unknown: unknown, availability.Stopped: idle, availability.Up: good,
 }
 
-// observedCards asks for both cards at once, because each may wait for a node that hangs.
-func (r servicePages) observedCards(name string) (uptime, log *card) {
+// observedCards returns the cards Availability and Application Log. It makes them in parallel, because each may wait
+// for a node that hangs.
+func (r servicePages) observedCards(name string) (uptimeCard, logCard *card) {
 	in := service.Name{Service: exactName(r.scope.state.conf.Doc, name)}
-	var both sync.WaitGroup
-	both.Go(func() { log = r.logCard(in) })
-	uptime = r.availabilityCard(in)
-	both.Wait()
-	return uptime, log
+	var wg sync.WaitGroup
+	wg.Go(func() { logCard = r.logCard(in) })
+	uptimeCard = r.availabilityCard(in)
+	wg.Wait()
+	return uptimeCard, logCard
 }
 
 func (r servicePages) availabilityCard(in service.Name) *card {
@@ -55,8 +56,8 @@ func (r servicePages) availabilityCard(in service.Name) *card {
 	c.Help = capital(report.Scope()) + ". Moves and restarts count as outages."
 	c.Uptime = &uptime{Share: capital(report.Share()), Totals: capital(report.Totals()) + "."}
 	const partLength = availability.Days * 24 * time.Hour / barParts
-	for i := range time.Duration(barParts) {
-		from := report.To.Add((i - barParts) * partLength)
+	for partsAgo := barParts; partsAgo > 0; partsAgo-- {
+		from := report.To.Add(-time.Duration(partsAgo) * partLength)
 		c.Uptime.Parts = append(c.Uptime.Parts, barPart(report, from, from.Add(partLength)))
 	}
 	if caveat := report.Caveat(); caveat != "" {
@@ -68,7 +69,7 @@ func (r servicePages) availabilityCard(in service.Name) *card {
 		periods = periods[len(periods)-shownPeriods:]
 	}
 	for _, p := range slices.Backward(periods[max(0, len(periods)-maxTableRows):]) {
-		c.Head = []string{"Status", "Cause"}
+		c.Head = []string{"Status", "Cause"} // Without a period, the card has no table at all.
 		c.add(cell{Level: stateLevels[p.State], Text: capital(string(p.State)), Note: p.Length()},
 			cell{Text: r.chargePage(r.scope.redact(p.Cause)), Note: timestamp(p.From)})
 	}
@@ -79,6 +80,7 @@ func (r servicePages) availabilityCard(in service.Name) *card {
 func barPart(report *availability.Report, from, to time.Time) notice {
 	part, times := notice{Text: "From " + from.Local().Format("Jan 2 15:04")}, report.Between(from, to)
 	var longest time.Duration
+	// Down comes last, so that it wins even over a state that has lasted longer.
 	for _, state := range []availability.State{
 		availability.Up, availability.Stopped, availability.Unknown, availability.Down,
 	} {

@@ -1,3 +1,13 @@
+// This file bounds the memory that one cluster can take, so that a hostile or broken node cannot take the console away
+// from the other clusters. It bounds three things; package client bounds the nodes' other answers.
+//   - The size of cluster.conf.
+//   - The size of a page.
+//   - The requests that run at a time. An admission has a few places, and a request needs more of them the larger
+//     cluster.conf is. A request has its turn while it holds its places.
+//
+// The places of an admission are slots of a semaphore. The place of an element, as in maxPlace, is its path in
+// cluster.conf. All numbers are our choice.
+
 package luci
 
 import (
@@ -19,15 +29,6 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
-
-// This file bounds the memory that one cluster can take, so that a hostile or broken node cannot take the console away
-// from the other clusters. It bounds three things; package client bounds the nodes' other answers.
-//   - The size of cluster.conf.
-//   - The size of a page.
-//   - The requests that run at a time. An admission has a few places, and a request needs more of them the larger
-//     cluster.conf is. A request has its turn while it holds its places.
-//
-// All numbers are our choice.
 
 // These limits are for cluster.conf. 32 nodes and 1,000 services with five resources each
 // have 0.7 MiB, 40,000 parts and 32,000 cells.
@@ -57,6 +58,7 @@ func (o oversize) Error() string { return string(o) }
 
 // checkSize refuses a cluster.conf that would make pages too large. It returns an oversize.
 func checkSize(doc *xmldoc.Document) (err error) {
+	// limit notes the first count that is too high in err.
 	limit := func(e *xmldoc.Element, n, most int, what string) {
 		if n > most && err == nil {
 			const format = "cluster.conf is too large for luci: <%.40s> in line %d has %d %s, and the limit is %d; " +
@@ -64,21 +66,22 @@ func checkSize(doc *xmldoc.Document) (err error) {
 			err = oversize(fmt.Sprintf(format, e.Name, e.Pos().Line, n, what, most))
 		}
 	}
-	var walk func(e *xmldoc.Element, place int) int
-	walk = func(e *xmldoc.Element, place int) (inside int) {
+	// walk checks e and its descendants, and returns their number without e. pathBytes is for the path of e's parent.
+	var walk func(e *xmldoc.Element, pathBytes int) int
+	walk = func(e *xmldoc.Element, pathBytes int) (inside int) {
 		for _, a := range e.Attrs {
 			if slices.Contains([]string{"name", "ref", "address"}, a.Name) {
 				limit(e, len(a.Value), maxName, "bytes in its name")
 			}
 			limit(e, len(a.Name)+len(a.Value), maxAttr, "bytes in one attribute")
 		}
-		place += len(e.Name) + len(nameOf(e)) + len(`/[@name=""]`)
-		limit(e, place, maxPlace, "bytes in its path")
+		pathBytes += len(e.Name) + len(nameOf(e)) + len(`/[@name=""]`)
+		limit(e, pathBytes, maxPlace, "bytes in its path")
 		children := e.Elements()
 		limit(e, len(children), maxChildren, "children")
 		limit(e, len(e.ChildrenNamed("action")), maxActions, "actions")
 		for _, c := range children {
-			inside += 1 + walk(c, place)
+			inside += 1 + walk(c, pathBytes)
 		}
 		if slices.Contains([]string{"clusternode", "service", "vm"}, e.Name) {
 			limit(e, inside, maxInside, "elements inside")
@@ -103,22 +106,24 @@ func measure(doc *xmldoc.Document) (elements, parts int) {
 	return elements, parts
 }
 
-// refresh fetches the newest cluster.conf for maintainConfig. It returns how long to rest, so that
-// a node with ever new versions keeps neither the disk nor a processor busy.
-func (c *cluster) refresh(of *peer) time.Duration {
+// refresh fetches the cluster.conf of a node. It returns how long the caller must rest before the next fetch, so that
+// a node that keeps reporting new versions keeps neither the disk nor a processor busy.
+func (c *cluster) refresh(node *peer) time.Duration {
 	const restForPart = 20 * time.Microsecond // 2 s after the largest file
-	doc, err := c.fetch(of, configKey(of.status))
+	doc, err := c.fetch(node, configKey(node.status))
 	c.s.warn("read the cluster.conf of "+c.name, err)
 	if _, is := errors.AsType[oversize](err); is || errors.Is(err, ricci.ErrLimit) {
-		text := fmt.Sprintf("Version %d of the configuration is not shown. %s", of.status.ConfigVersion, sentence(err))
-		c.update(func() { c.refused = refusedConf{configKey(of.status), text} })
+		text := fmt.Sprintf("Version %d of the configuration is not shown. %s",
+			node.status.ConfigVersion, sentence(err))
+		c.update(func() { c.refused = refusedConf{configKey(node.status), text} })
 		return retryPause
 	}
 	if err != nil {
 		return 0
 	}
 	_, parts := measure(doc)
-	return time.Duration(max(parts, len(doc.Bytes())*maxParts/maxConfBytes)) * restForPart
+	bytesAsParts := len(doc.Bytes()) * maxParts / maxConfBytes // A file of maxConfBytes counts as maxParts.
+	return time.Duration(max(parts, bytesAsParts)) * restForPart
 }
 
 // refusedConf is a cluster.conf that was too large: its configKey, and a sentence for users.
@@ -149,7 +154,8 @@ func (p *peer) withoutLists() *peer {
 }
 
 const (
-	// maxPage bounds the HTML of a page in bytes, and on their own, its links. The overview of 32 nodes has 1 MiB.
+	// maxPage bounds the HTML of a page in bytes, and also the sum that chargePage counts. The overview of 32 nodes
+	// has 1 MiB.
 	maxPage = 4 << 20
 	// maxTableRows bounds a table.
 	maxTableRows = 2 * maxChildren
@@ -218,7 +224,10 @@ type admission struct {
 }
 
 func newAdmission() admission {
-	return admission{make(slots, 1), make(slots, admissionPlaces), make(slots, 1), make(slots, admissionPlaces)}
+	return admission{
+		queue: make(slots, 1), places: make(slots, admissionPlaces),
+		gathering: make(slots, 1), following: make(slots, admissionPlaces),
+	}
 }
 
 // enter takes places until it has as many as it needs, which may change meanwhile. Call leave also after an error.
@@ -258,7 +267,8 @@ func inTurn(to route) route {
 	gathers := ends("/logs") || ends("/doctor") // These pages keep the answers of all nodes.
 	least := 1
 	if ends("/versions/{name}") {
-		least = admissionPlaces/2 + 1 // old files may be larger than the present one
+		// An old file may be larger than the present one. With over half of the places, only one is read at a time.
+		least = admissionPlaces/2 + 1
 	}
 	to.serve = func(r *request) error {
 		c := r.scope.c

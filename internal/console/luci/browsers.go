@@ -1,3 +1,6 @@
+// This file recognizes browsers that have logged in before. luci limits wrong passwords, so an attacker could lock a
+// user out by guessing. A known browser has a budget of guesses of its own, which strangers cannot use up.
+
 package luci
 
 import (
@@ -15,9 +18,9 @@ import (
 	"time"
 )
 
-// A browser that has logged in gets a token for that account: OWASP's "device cookie". It
-// gives no access, only a budget of guesses that strangers cannot use up. Its form is
-// ID.END.KIND.SIGNATURE, where KIND is unlocked, or stands for the password of that time.
+// A browser that has logged in gets a token for that account: OWASP's "device cookie". It gives no access, only that
+// budget. Its form is ID.END.KIND.SIGNATURE. END is when it expires, in Unix time. KIND is "unlocked" for the token in
+// a link from Unlock. Otherwise it is the passwordKind at the time of the login.
 const (
 	// browserTokenLifetime stays below the 400 days that browsers keep a cookie (RFC 6265bis).
 	browserTokenLifetime = 365 * 24 * time.Hour
@@ -45,6 +48,7 @@ func (s *accountStore) loadBrowserKey() (key string, err error) {
 	return key, err
 }
 
+// sign returns a MAC of text that is valid only for the user name. name is "" for a text that is about no user.
 func (s *accountStore) sign(name, text string) string {
 	key, _ := s.browserKey() // Serve has logged the error
 	mac := hmac.New(sha256.New, []byte(key))
@@ -80,34 +84,38 @@ func (s *accountStore) browserToken(name, kind string, life time.Duration) strin
 // browsers of a group share a budget of guesses. Tokens from before a new password form a group of their own, so that
 // a thief of the old password cannot use up the budget of the real user.
 func (s *accountStore) knownBrowser(name, token string) (client, group string) {
-	// The parts are ID, END, KIND and SIGNATURE.
-	part := strings.SplitN(token, ".", 4)
-	if len(part) != 4 || !hmac.Equal([]byte(part[3]), []byte(s.sign(name, strings.Join(part[:3], ".")))) {
+	parts := strings.SplitN(token, ".", 4)
+	if len(parts) != 4 {
 		return "", ""
 	}
-	// luci has signed END, so it is a number.
-	switch end, _ := strconv.ParseInt(part[1], 10, 64); {
+	id, endText, kind, signature := parts[0], parts[1], parts[2], parts[3]
+	if !hmac.Equal([]byte(signature), []byte(s.sign(name, id+"."+endText+"."+kind))) {
+		return "", ""
+	}
+	end, _ := strconv.ParseInt(endText, 10, 64) // luci has signed it, so it is a number.
+	switch {
 	case s.now().Unix() > end:
 		return "", ""
-	case part[2] == unlocked:
-		return part[0], unlocked + part[0]
-	case part[2] == s.passwordKind(name):
-		return part[0], part[2]
+	case kind == unlocked:
+		return id, unlocked + id
+	case kind == s.passwordKind(name):
+		return id, kind
 	}
-	return part[0], formerPasswords
+	return id, formerPasswords
 }
 
 func (r signIn) setBrowserCookie(name, token string) {
 	r.setCookie(browserCookie(name), token, int(browserTokenLifetime.Seconds()), http.SameSiteStrictMode)
 }
 
-// rememberBrowser follows a login with the right password for name.
+// rememberBrowser makes the browser a known one. Call it only after a login with the right password for name.
 func (r signIn) rememberBrowser(name string) {
 	r.setBrowserCookie(name, r.s.browserToken(name, r.s.passwordKind(name), browserTokenLifetime))
 }
 
 // Unlock returns the path of a link that makes a new browser a known one for a user, for
-// UnlockLifetime. The user still needs the password. The server need not be this process.
+// UnlockLifetime. The user still needs the password. The key is on the disk, so the link also works in a luci
+// that runs as another process.
 func (s *accountStore) Unlock(name string) (link string, err error) {
 	if err := checkName("user", name); err != nil {
 		return "", err

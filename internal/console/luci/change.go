@@ -30,21 +30,28 @@ type command struct {
 	Was []config.Arg `json:"was,omitempty"`
 }
 
-// String is the command for a shell, without secrets.
-func (c command) String() string {
-	element := "" // it decides what is secret
+// editedElement returns the name of the element whose attributes the command sets, as far as that decides which of
+// them are secrets. Fence devices and their uses share one rule, as "device". It is "" for a resource of any type.
+func (c command) editedElement() string {
 	switch {
 	case strings.Contains(c.Name, "fence"), c.Name == "expset" && strings.Contains(c.Args[0], "device["):
-		element = "device"
+		return "device"
 	case c.Name == "addalert", c.Name == "expset" && strings.Contains(c.Args[0], "/alert"):
-		element = "alert"
+		return "alert"
 	case c.Name == "expset":
-		element = path.Base(c.Args[0])
+		return path.Base(c.Args[0])
 	}
+	return ""
+}
+
+// String is the command for a shell, without secrets.
+func (c command) String() string {
+	edited := c.editedElement()
 	words := []string{"--" + c.Name}
 	for _, w := range c.Args {
-		if name, value, ok := strings.Cut(w, "="); ok && !strings.HasPrefix(w, "/") {
-			words = append(words, name+"="+shell.Word(config.EditableValue(element, name, value)))
+		isPlace := strings.HasPrefix(w, "/") // A place may contain "=" too.
+		if name, value, ok := strings.Cut(w, "="); ok && !isPlace {
+			words = append(words, name+"="+shell.Word(config.EditableValue(edited, name, value)))
 		} else {
 			words = append(words, shell.Word(w))
 		}
@@ -165,10 +172,11 @@ func (e *editor) record(c command) {
 
 func (e *editor) ccs(name string, args ...string) { e.record(command{Name: name, Args: args}) }
 
-// add runs a command that takes a new name and then the other fields of a section.
-func (e *editor) add(name, what string, s *section, more ...string) {
+// add runs a command that creates an element. Its arguments are the section's field "name", then more, and then the
+// other fields. what names the kind of element in an error, as in "fence device".
+func (e *editor) add(commandName, what string, s *section, more ...string) {
 	e.fail(checkName(what, s.get("name").Value))
-	e.ccs(name, slices.Concat([]string{s.get("name").Value}, more, s.attributes("name"))...)
+	e.ccs(commandName, slices.Concat([]string{s.get("name").Value}, more, s.attributes("name"))...)
 }
 
 // update writes the fields that the user has changed.
@@ -180,7 +188,7 @@ func (e *editor) update(sections ...*section) {
 				continue
 			}
 			c.Args = append(c.Args, f.Attr+"="+f.attribute())
-			if f.Kind != checkbox {
+			if f.Kind != checkbox { // The Was of a checkbox is its tick, and cannot be compared with the attribute.
 				c.Was = append(c.Was, config.Arg{Name: f.Attr, Value: f.Was})
 			}
 		}
@@ -190,7 +198,7 @@ func (e *editor) update(sections ...*section) {
 	}
 }
 
-// fitVotes records what edit.FitVotes does, as a command.
+// fitVotes makes two_node and expected_votes fit the nodes and the quorum disk. It is edit.FitVotes as a command.
 func (e *editor) fitVotes() {
 	var args []string
 	for _, a := range edit.VotesFor(config.Decode(e.doc)).Args() {
@@ -235,7 +243,8 @@ func descendants(e *xmldoc.Element) (all []*xmldoc.Element) {
 	return all
 }
 
-// identity returns the attribute that names an element, and its value.
+// identity returns the attribute that names an element, and its value, or "" for both. It skips a value with a
+// password in it, because names appear in pages and addresses.
 func identity(e *xmldoc.Element) (attr, value string) {
 	for _, attr := range []string{"ref", "subsys", "name", "address", "InstanceName", "SID", "program", "service"} {
 		if v := e.Get(attr); v != "" && v == config.EditableValue(e.Name, attr, v) {
@@ -247,6 +256,7 @@ func identity(e *xmldoc.Element) (attr, value string) {
 
 func nameOf(e *xmldoc.Element) string { _, name := identity(e); return name }
 
+// describe names an element for people, as in "fence device zvm".
 func describe(e *xmldoc.Element) string {
 	words := []option{{"clusternode", "node"}, {"fencedevice", "fence device"}, {"method", "fence method"},
 		{"failoverdomain", "failover domain"}, {"service", "service"}}

@@ -72,21 +72,26 @@ type cluster struct {
 	name string
 	// ctx ends when the cluster is removed or luci stops. Like the fleet's ctx, it is nil in a command of luci, which
 	// does not serve and watches no node.
-	ctx     context.Context
-	stop    context.CancelFunc
+	ctx  context.Context
+	stop context.CancelFunc
+	// changes fires at each update.
 	changes signal
 	// fetching is held while conf is replaced by what a node has.
 	fetching slots
-	// These bound how many requests run at a time, and so the cluster's memory; see bounds.go.
+	// These bound how many requests run at a time, and so the cluster's memory. viewing is for users who may only
+	// view. All others use reading for pages, and posting for actions.
 	viewing, reading, posting admission
 	uploading                 slots
-	allowance                 *client.Allowance
+	// allowance bounds the memory that the answers of all nodes take together.
+	allowance *client.Allowance
 
-	// The matrix has its own lock: all pages need mu for their side bar.
+	// matrix is the cached table of where each service may run, and matrixOf is the configuration that it was made
+	// from. It has its own lock, because all pages need mu for their side bar.
 	matrixMu sync.Mutex
 	matrix   *explain.Matrix
 	matrixOf *config.Config
 
+	// mu guards the fields below it, and the status and err of each peer.
 	mu     sync.Mutex
 	record record
 	peers  []*peer
@@ -94,11 +99,13 @@ type cluster struct {
 	// Nobody changes a document that is here.
 	conf    *config.Config
 	confKey string
+	// refused describes a cluster.conf that was too large to replace conf.
 	refused refusedConf
-	// extraPlaces is that of conf.
+	// extraPlaces is how many further places in an admission a request takes, because conf is large.
 	extraPlaces int
-	// view is made again after each change.
-	view        *snapshot
+	// view is the cached snapshot. Each update sets it to nil.
+	view *snapshot
+	// rules is the cached metadata of the nodes' resource agents.
 	rules       resource.Rules
 	rulesReadAt time.Time
 }
@@ -213,9 +220,13 @@ func (c *cluster) watchNodes() {
 	}
 }
 
+// watch follows the status of a node until ctx ends. Watch returns only with an error, and is then tried again.
 func (c *cluster) watch(ctx context.Context, p *peer) {
+	setStatus := func(latest *status.Status) {
+		c.update(func() { p.status, p.err = latest, nil })
+	}
 	for {
-		err := p.client.Watch(ctx, func(status *status.Status) { c.update(func() { p.status, p.err = status, nil }) })
+		err := p.client.Watch(ctx, setStatus)
 		// Only this goroutine writes p.err, so it can read it without the lock. The same error again is not a change.
 		if p.err == nil || fmt.Sprint(err) != p.err.Error() {
 			c.update(func() { p.status, p.err = nil, err })
@@ -226,14 +237,15 @@ func (c *cluster) watch(ctx context.Context, p *peer) {
 	}
 }
 
-// maintainConfig keeps luci's copy of cluster.conf fresh.
+// maintainConfig keeps luci's copy of cluster.conf fresh. After a fetch it rests for as long as refresh says, so that
+// a node that keeps reporting new versions cannot keep luci busy.
 func (c *cluster) maintainConfig() {
 	for c.fetching.take(c.ctx) == nil {
 		_, change := c.changes.peek() // This comes before the snapshot, so that no change in between is missed.
 		state, rest := c.snapshot(), time.Duration(0)
 		p := state.source()
 		outdated := p != nil && configKey(p.status) != state.confKey
-		if outdated && state.oversizeNotices() == nil {
+		if outdated && state.oversizeNotices() == nil { // A file that was too large is not fetched again.
 			rest = c.refresh(p)
 		}
 		c.dropFinishedSetups()
@@ -257,7 +269,7 @@ const (
 )
 
 // fetch makes the cluster.conf of a node the one that pages show. key is its configKey, or "" if that is not
-// known. The caller holds c.fetching.
+// known, which makes maintainConfig fetch the file again. The caller holds c.fetching.
 func (c *cluster) fetch(p *peer, key string) (*xmldoc.Document, error) {
 	doc, err := c.fileOf(c.ctx, p)
 	if err == nil {
@@ -336,11 +348,11 @@ func (r *clusterScope) rules() resource.Rules {
 	if fresh {
 		return rules
 	}
-	if now, err := ask(r, r.state.contact, (*client.Client).Rules); err == nil {
+	if latest, err := ask(r, r.state.contact, (*client.Client).Rules); err == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.rules, c.rulesReadAt = now, r.s.now()
-		return now
+		c.rules, c.rulesReadAt = latest, r.s.now()
+		return latest
 	}
 	// A page must work without a node, so it gets the last known rules. The next call asks again.
 	if rules == nil {

@@ -1,6 +1,10 @@
-// This file has the forms for the settings of a cluster. Each form is a dialog: its function gets an editor, turns the changed
-// fields into commands of ccs(8), and returns a title for the change. The commands wait until the user has reviewed
-// and applied them.
+// This file has the forms for the settings of a cluster. Each form is a dialog: its function gets an editor, turns the
+// changed fields into commands of ccs(8), and returns a title for the change. The commands wait until the user has
+// reviewed and applied them.
+//
+// field.on reports whether a field has a value, and Was is its value when the form was opened. The editor keeps its
+// first error, and does nothing after that. e.update writes the changed fields of sections to their elements, and
+// e.fitVotes adjusts the vote settings in <cman>.
 
 package luci
 
@@ -18,9 +22,11 @@ import (
 
 func (r configPages) configurePage() error {
 	doc, name := r.changes.draft(), r.PathValue("name")
-	build := map[string]func(root *xmldoc.Element) *dialog{"general": generalDialog, "fence": fenceDaemonDialog,
-		"network": networkDialog,
-		"ring":    ringDialog, "qdisk": r.qdiskDialog, "logging": r.loggingDialog}[name]
+	builders := map[string]func(root *xmldoc.Element) *dialog{
+		"general": generalDialog, "fence": fenceDaemonDialog, "network": networkDialog, "ring": ringDialog,
+		"qdisk": r.qdiskDialog, "logging": r.loggingDialog,
+	}
+	build := builders[name]
 	if build == nil {
 		return errNotFound
 	}
@@ -33,8 +39,8 @@ func (r configPages) configurePage() error {
 	return r.dialogs.serveDialog(p, doc, d)
 }
 
-// advancedFields makes advanced fields from "attribute" and "attribute=default". The validator
-// knows their types.
+// advancedFields returns first, followed by a folded-away field for each of words. A word is "attribute" or
+// "attribute=default". These fields take any text; the validator of cluster.conf checks it on submit.
 func advancedFields(words string, first ...field) []field {
 	for word := range strings.FieldsSeq(words) {
 		f := field{Advanced: true}
@@ -44,7 +50,7 @@ func advancedFields(words string, first ...field) []field {
 	return first
 }
 
-// settings is a section for the element with these names below the root.
+// settings returns a section that edits the element at path, such as "cman multicast". The element need not exist yet.
 func settings(title string, root *xmldoc.Element, path string, fields ...field) *section {
 	e := element(root, strings.Fields(path)...)
 	return bind(title, e.Name+".", e, fields...)
@@ -72,7 +78,7 @@ func generalDialog(root *xmldoc.Element) *dialog {
 	}
 	return newDialog("General Settings", func(e *editor) string {
 		if v := head.get("config_version"); v.changed() {
-			const bits = 31 // This allows about a billion, so that later versions still fit into 32 bits.
+			const bits = 31 // A signed number of 31 bits ends near a billion. That leaves room for later versions.
 			n, err := strconv.ParseInt(v.Value, 10, bits)
 			if err != nil || int(n) < config.VersionOf(e.doc) {
 				e.fail(fmt.Errorf("the version must be at least %d, and below a billion", config.VersionOf(e.doc)))
@@ -111,18 +117,16 @@ const knetNote = "corosync 3 sends everything by unicast (knet). " +
 	"These settings are only kept for older configurations."
 
 func networkDialog(root *xmldoc.Element) *dialog {
-	all := []*section{
-		settings("Timing", root, "totem",
-			advancedFields("join=60 consensus token_retransmits_before_loss_const fail_recv_const netmtu secauth=on",
-				field{Attr: "token", Label: "Token Timeout (milliseconds)", Kind: number, Default: "10000",
-					Help: "A node that is silent for this long is considered failed."})...),
-		settings("Transport", root, "cman",
-			advancedFields("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
-				Advanced: true, Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"},
-					{"udpu", "UDP Unicast (UDPU)"}}})...),
-		settings("Multicast", root, "cman multicast", multicastFields...),
-	}
-	all[1].Help = knetNote
+	timing := settings("Timing", root, "totem",
+		advancedFields("join=60 consensus token_retransmits_before_loss_const fail_recv_const netmtu secauth=on",
+			field{Attr: "token", Label: "Token Timeout (milliseconds)", Kind: number, Default: "10000",
+				Help: "A node that is silent for this long is considered failed."})...)
+	transport := settings("Transport", root, "cman",
+		advancedFields("broadcast=no", field{Attr: "transport", Label: "Network Transport Type", Kind: radio,
+			Advanced: true, Options: []option{{"", "UDP Multicast"}, {"udpb", "UDP Broadcast"},
+				{"udpu", "UDP Unicast (UDPU)"}}})...)
+	transport.Help = knetNote
+	all := []*section{timing, transport, settings("Multicast", root, "cman multicast", multicastFields...)}
 	return newDialog("Network", func(e *editor) string { e.update(all...); return "Change the network" },
 		all...)
 }
@@ -193,6 +197,8 @@ func (r configPages) heuristicRows(disk *xmldoc.Element) (rows []*section) {
 	return rows
 }
 
+// setHeuristics applies the rows of heuristicRows. A row whose program was cleared is removed, and a new row with a
+// program is added.
 func (e *editor) setHeuristics(rows []*section) {
 	for _, row := range slices.Backward(rows) { // a removal changes the places after it
 		if program := row.get("program"); program.Was != "" && program.on() {
@@ -226,7 +232,7 @@ func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 			"allow_kill=1",
 			field{Attr: "min_score", Label: "Minimum Total Score", Kind: number,
 				Help: "To remove a heuristic, clear its program."})...)
-	dog := settings("Watchdog", root, "quorumd",
+	watchdog := settings("Watchdog", root, "quorumd",
 		field{Attr: "watchdog", Label: "Watchdog Device", Help: "Usually /dev/watchdog. Each node needs it."},
 		field{
 			Attr: "watchdog_timeout", Label: "Watchdog Timeout (seconds)", Kind: number,
@@ -247,14 +253,14 @@ func (r configPages) qdiskDialog(root *xmldoc.Element) *dialog {
 		case wanted.on() && byLabel == byPath:
 			e.fail(errors.New("give either the label or the path of the quorum disk"))
 		case wanted.on():
-			e.update(device, score, dog)
+			e.update(device, score, watchdog)
 			e.setHeuristics(rows)
 			if wanted.changed() || score.get("votes").changed() {
 				e.fitVotes()
 			}
 		}
 		return "Configure the quorum disk"
-	}, slices.Concat([]*section{use, device}, rows, []*section{dog, score})...)
+	}, slices.Concat([]*section{use, device}, rows, []*section{watchdog, score})...)
 	if root.Child("qdevice") != nil {
 		d.Intro = "This cluster has a quorum device. Remove that before you add a quorum disk."
 	}
@@ -300,7 +306,9 @@ func (r configPages) loggingDialog(root *xmldoc.Element) *dialog {
 		field{Attr: "logfile", Label: "Log File Path"},
 		field{Attr: "logfile_priority", Label: "Log File Message Priority", Options: choices(priorities)})
 	return newDialog("Logging", func(e *editor) string {
-		if words := s.attributes(""); at.Parent != nil {
+		words := s.attributes("")
+		isNewDaemonElement := at.Parent == nil
+		if !isNewDaemonElement {
 			e.update(s)
 		} else if len(words) > 0 {
 			if subsystem != "" {

@@ -31,6 +31,7 @@ func (r overviewPages) doctorPage() error {
 		Title: "Doctor", Lead: "Each node checks its own setup. The worst findings come first.", Tab: "doctor",
 		Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.scope.url("doctor")}},
 	}
+	// A finding that several nodes report gets one row, which names them all.
 	var distinct []doctor.Finding
 	nodes := map[doctor.Finding][]string{}
 	for i, all := range found {
@@ -57,6 +58,7 @@ func (r overviewPages) doctorPage() error {
 			cell{Text: list(nodes[f])})
 	}
 	slices.SortStableFunc(table.Rows, func(a, b []cell) int {
+		// The first cell of a row is its verdict.
 		return cmp.Compare(b[0].Level.urgency(), a[0].Level.urgency())
 	})
 	return r.show(p)

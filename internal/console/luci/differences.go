@@ -1,4 +1,6 @@
-// This file shows how the nodes of a service differ, and lets a user accept that.
+// This file shows how the nodes of a service differ, and lets a user accept that. The cluster's status has a
+// "remark" for each service whose nodes differ. Texts from the nodes pass through chargePage, which counts them
+// towards the size limit of a page.
 
 package luci
 
@@ -48,6 +50,8 @@ func (r servicePages) differencesCards(name string) []*card {
 	return nil
 }
 
+// acceptDifferences has a node do "haobox service set NAME --accept-differences". It takes effect at once, and does
+// not wait among the pending changes.
 func (r servicePages) acceptDifferences() error {
 	name := r.FormValue("name")
 	title := quoted("Accept the differences of "+name, maxQuoted)

@@ -15,21 +15,23 @@ func (r servicePages) domainsPage() error {
 	table := &card{Head: []string{"Name", "Members", "Prioritized", "Restricted", "No Failback", "Used By", ""}}
 	users, set := usersByElement(root), resource.Outline(root)
 	p := &page{
-		Title: "Failover Domains", Lead: "A domain lists the nodes that may or should run a service.", Tab: "failovers",
-		Search: "Find a domain", Buttons: r.dialogs.addButton("Add a Domain", "domain"), Cards: []*card{table},
+		Title: "Failover Domains", Lead: "A domain lists the nodes that may or should run a service.",
+		Tab: "failovers", Search: "Find a domain", Buttons: r.dialogs.addButton("Add a Domain", "domain"),
+		Cards: []*card{table},
 	}
 	for _, d := range r.searchPage(p, element(root, "rm", "failoverdomains").Elements()) {
 		var members []string
-		is := cmp.Or(set.Domain(nameOf(d)), &resource.Domain{})
+		// A domain that could not be loaded is shown with its switches off.
+		loaded := cmp.Or(set.Domain(nameOf(d)), &resource.Domain{})
 		for _, m := range d.Elements() {
 			name := nameOf(m)
-			if is.Ordered && m.Get("priority") != "" {
+			if loaded.Ordered && m.Get("priority") != "" {
 				name += " (" + m.Get("priority") + ")"
 			}
 			members = append(members, name)
 		}
-		table.add(cell{Text: nameOf(d)}, cell{Text: list(members)}, yesNo(is.Ordered),
-			yesNo(is.Restricted), yesNo(is.NoFailback),
+		table.add(cell{Text: nameOf(d)}, cell{Text: list(members)}, yesNo(loaded.Ordered),
+			yesNo(loaded.Restricted), yesNo(loaded.NoFailback),
 			cell{Text: list(users[describe(d)])}, cell{Buttons: r.dialogs.rowButtons("domain", d)})
 	}
 	return r.show(p)
@@ -82,7 +84,7 @@ func (r servicePages) domainDialog(root, domain *xmldoc.Element) (*dialog, error
 		} else {
 			e.update(head)
 		}
-		for _, row := range d.Sections[1:] {
+		for _, row := range d.Sections[1:] { // The rows of the nodes follow head.
 			e.setMember(name, row)
 		}
 		return verb + " failover domain " + name
@@ -90,6 +92,7 @@ func (r servicePages) domainDialog(root, domain *xmldoc.Element) (*dialog, error
 	return d, nil
 }
 
+// addDomain runs "ccs --addfailoverdomain NAME", followed by the name of each ticked box, such as "ordered".
 func (e *editor) addDomain(s *section) {
 	words := []string{s.get("name").Value}
 	for _, f := range s.Fields {
@@ -104,13 +107,12 @@ func (e *editor) addDomain(s *section) {
 // setMember applies the row of one node. The row's title is the node's name, and its first field is the box Member.
 func (e *editor) setMember(domain string, row *section) {
 	switch member := row.Fields[0]; {
-	case member.on() && member.changed():
-		e.ccs("addfailoverdomainnode",
-			slices.DeleteFunc([]string{domain, row.Title, row.get("priority").Value},
-				func(w string) bool { return w == "" })...)
-	case member.changed():
+	case member.on() && member.changed(): // The node is added. Its priority is optional.
+		words := []string{domain, row.Title, row.get("priority").Value}
+		e.ccs("addfailoverdomainnode", slices.DeleteFunc(words, func(w string) bool { return w == "" })...)
+	case member.changed(): // The node is removed.
 		e.ccs("rmfailoverdomainnode", domain, row.Title)
-	case member.on():
+	case member.on(): // The node stays, and may get another priority.
 		e.update(row)
 	}
 }

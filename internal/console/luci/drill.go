@@ -22,6 +22,7 @@ var drillSteps = []option{
 	{string(api.DrillFence), "Fence Its Node"},
 }
 
+// isDrill recognizes the task of a drill by the address at which it would be tried again.
 func (t task) isDrill() bool { return t.Again != nil && t.Again.Path == "drill" }
 
 // runningDrill returns the task of the drill that is under way, or nil.
@@ -32,12 +33,13 @@ func (s *snapshot) runningDrill() *task {
 	return nil
 }
 
-// drillButton leads to the form for a drill, which needs the permissions for nodes and for services.
-func (r buttonMaker) drillButton(label string, query ...string) []button {
+// drillButton leads to the form for a drill, unless one is running. A drill needs the permissions for services and for
+// nodes; offer checks the latter.
+func (r buttonMaker) drillButton(label string, params ...string) []button {
 	if !r.may(access.RunServices) || r.scope.state.runningDrill() != nil {
 		return nil
 	}
-	return r.offer(label, "drill", query...)
+	return r.offer(label, "drill", params...)
 }
 
 func (r maintenancePages) drillsPage() error {
@@ -57,20 +59,21 @@ func (r maintenancePages) drillsPage() error {
 		if c := x.Client; c != nil {
 			saw = cell{Text: "Outage of " + c.Outage(), Note: "lost " + fraction(c.Lost, c.Requests) + " requests"}
 		}
-		if i == 0 || r.scope.state.status.Drills[i-1].Service != x.Service {
+		firstOfService := i == 0 || r.scope.state.status.Drills[i-1].Service != x.Service
+		if firstOfService {
 			more.Buttons = actingOn(x.Service, r.buttons.offer("Forget", "forget-drills", "name", x.Service))
 		}
 		subject := r.scope.link("services", x.Service)
-		if x.Step == api.DrillSite {
+		if x.Step == api.DrillSite { // This result is not about a service, so there is no page to link to.
 			subject = cell{Text: x.Service}
 		}
 		results.add(subject, cell{Text: capital(string(x.Step))}, result, saw,
 			cell{Text: r.ago(x.Time), Note: x.By}, more)
 	}
 	p.Cards = []*card{results}
-	if d, err := query(r.scope, drill.Last, rpc.None{}); err == nil { // The results do not depend on it.
+	if d, err := query(r.scope, drill.Last, rpc.None{}); err == nil { // The results are shown even if this fails.
 		p.Cards = []*card{results, r.drillCard(d)}
-		if !d.Done {
+		if !d.Done { // A drill in progress goes on top.
 			slices.Reverse(p.Cards)
 		}
 	}
@@ -93,8 +96,8 @@ func (r maintenancePages) drillCard(d api.Drill) *card {
 
 // drillSection takes its first values from the address.
 func (r maintenancePages) drillSection() *section {
-	query := r.URL.Query()
-	service := field{Name: "service", Label: "Service", Required: true, Value: query.Get("service"),
+	params := r.URL.Query()
+	service := field{Name: "service", Label: "Service", Required: true, Value: params.Get("service"),
 		Options: []option{{"", "-- Select a Service --"}}}
 	for _, e := range serviceGroups(r.scope.state.conf.Doc) {
 		service.Options = append(service.Options, option{serviceName(e), serviceName(e)})
@@ -105,7 +108,7 @@ func (r maintenancePages) drillSection() *section {
 	s := &section{Fields: []field{service}}
 	for _, step := range drillSteps {
 		s.Fields = append(s.Fields, field{Name: step.Value, Label: step.Label, Kind: checkbox,
-			Value: tick(!query.Has("step") || slices.Contains(query["step"], step.Value))})
+			Value: tick(!params.Has("step") || slices.Contains(params["step"], step.Value))})
 	}
 	node := field{Name: "node", Label: "Node to Fence", Advanced: true,
 		Options: []option{{"", "The least disruptive one"}}}
@@ -120,7 +123,8 @@ func (r maintenancePages) drillSection() *section {
 	return s
 }
 
-// drillRequest reads a drillSection. With all steps, the drill leaves out one that does not fit the service.
+// drillRequest reads a drillSection. If all steps are ticked, the request names none. The node then leaves out any
+// step that does not fit the service.
 func (r maintenancePages) drillRequest(s *section) (drill.Request, error) {
 	q := drill.Request{Service: s.get("service").Value, Node: s.get("node").Value, URL: s.get("url").Value}
 	for _, step := range api.DrillSteps() {
@@ -172,13 +176,14 @@ func (r maintenancePages) drillPage() error {
 	return r.startDrill(q)
 }
 
+// startDrill has a node run the drill. The node first asks for a confirmation, which press shows as a page.
 func (r maintenancePages) startDrill(q drill.Request) error {
-	how := &again{Path: "drill", Query: []string{"service", q.Service}}
+	retry := &again{Path: "drill", Query: []string{"service", q.Service}}
 	for _, step := range q.Steps {
-		how.Query = append(how.Query, "step", string(step))
+		retry.Query = append(retry.Query, "step", string(step))
 	}
 	o := order[api.Drill]{
-		title: "Drill " + q.Service, doing: "testing", button: "Run the Drill", tab: "drills", again: how,
+		title: "Drill " + q.Service, doing: "testing", button: "Run the Drill", tab: "drills", again: retry,
 		word: q.Node,
 	}
 	if q.Node != "" {
@@ -213,16 +218,16 @@ func (r maintenancePages) forgetDrills() error {
 	}, drill.Selection{Service: name})
 }
 
-// drillAgain offers the steps that have failed.
+// drillAgain is the remedy for a failed drill of the service x.object: a button that repeats the steps that failed.
 func (x remedyFinder) drillAgain() []button {
-	query := []string{"service", x.object}
+	params := []string{"service", x.object}
 	for _, result := range x.scope.state.status.Drills {
 		if result.Service == x.object && result.Step == api.DrillSite {
 			return nil // The form has only services.
 		}
 		if result.Service == x.object && !result.Passed {
-			query = append(query, "step", string(result.Step))
+			params = append(params, "step", string(result.Step))
 		}
 	}
-	return actingOn(x.object, x.drillButton("Drill Again", query...))
+	return actingOn(x.object, x.drillButton("Drill Again", params...))
 }

@@ -55,7 +55,8 @@ func (r dialogMaker) chooser(title, label, prompt string, options []option) *dia
 // chosen is the answer to chooser.
 func (r dialogMaker) chosen() string { return r.URL.Query().Get("type") }
 
-// roleOf says what an element is to the forms: its name, or "resource".
+// roleOf returns the word by which dialogKinds knows an element. Resources have many element names, such as ip and fs,
+// so all of them are "resource". For any other element, it is the element's name.
 func roleOf(e *xmldoc.Element) string {
 	for above := e.Parent; above != nil; above = above.Parent {
 		if slices.Contains([]string{"resources", "service", "vm"}, above.Name) && !resource.IsSetting(e.Name) {
@@ -65,13 +66,15 @@ func roleOf(e *xmldoc.Element) string {
 	return e.Name
 }
 
-// dialogKind is a page edit/NAME for the element at the place "at", which has a role.
+// dialogKind is a row of the table of dialogs. The address edit/NAME opens the one whose role is roleOf the element at
+// the place "at". That is the element to change, or the one to add something to. tab is where the dialog belongs if
+// the element has no page of its own.
 type dialogKind struct {
 	name, role, tab string
 	make            func(r *request, root, at *xmldoc.Element) (*dialog, error)
 }
 
-// dialogBy makes a method of a handler the make of a dialogKind.
+// dialogBy adapts a method of a group of pages, such as nodePages, to dialogKind.make.
 func dialogBy[H handler[H]](
 	method func(h H, root, at *xmldoc.Element) (*dialog, error),
 ) func(r *request, root, at *xmldoc.Element) (*dialog, error) {
@@ -112,6 +115,12 @@ func (r dialogMaker) target(doc *xmldoc.Document) (*xmldoc.Element, error) {
 	return nil, errors.New("this is no longer in the configuration; somebody may have removed it")
 }
 
+// containerTabs has the tab that shows the children of an element, by the element's name.
+var containerTabs = map[string]string{
+	"fencedevices": "fences", "failoverdomains": "failovers", "resources": "resources", "rm": "services",
+	"logging": "alerts",
+}
+
 // home returns the tab and the page that show an element. The root has none.
 func (r dialogMaker) home(e *xmldoc.Element) (tab, href string) {
 	for ; e != nil; e = e.Parent {
@@ -121,8 +130,7 @@ func (r dialogMaker) home(e *xmldoc.Element) (tab, href string) {
 		case "service", "vm":
 			return "services", r.scope.link("services", serviceName(e)).Href
 		}
-		if tab := labelOf([]option{{"fencedevices", "fences"}, {"failoverdomains", "failovers"},
-			{"resources", "resources"}, {"rm", "services"}, {"logging", "alerts"}}, e.Name); tab != "" {
+		if tab, ok := containerTabs[e.Name]; ok {
 			return tab, r.scope.url(tab)
 		}
 	}
@@ -140,6 +148,7 @@ func (r configPages) leadToNewService() error {
 	return r.redirect(r.scope.url("add-service"))
 }
 
+// editPage serves edit/NAME. It works on the draft: cluster.conf with the user's pending changes.
 func (r configPages) editPage() error {
 	doc := r.changes.draft()
 	at, err := r.dialogs.target(doc)
@@ -164,6 +173,8 @@ func (r configPages) editPage() error {
 	return errNotFound
 }
 
+// serveDialog shows a dialog, and proposes its change when it is posted. The second button of a form, "more", asks for
+// a further row, and only brings the form back.
 func (r dialogMaker) serveDialog(p *page, doc *xmldoc.Document, d *dialog) error {
 	p.Title, p.Form = d.title, &d.form
 	if d.submit == nil || r.PostForm.Has("more") {
@@ -243,6 +254,7 @@ func (r configPages) deleteElement() error {
 		}
 		switch role := roleOf(at); role {
 		case "fencedevice":
+			// Remove its uses first. Go backwards, because a removal changes the places after it.
 			for _, use := range slices.Backward(instancesOf(e.doc.Root, nameOf(at))) {
 				if use.Parent.Name == "method" && len(use.Parent.Elements()) == 1 {
 					use = use.Parent // an empty method fences nobody

@@ -1,5 +1,6 @@
 // This file makes nodes known to luci: a user accepts their certificates and gives their passwords. It has the pages
-// that create, import, connect and remove a cluster.
+// that create, import, connect and remove a cluster. On each node, luci talks to the agent ricci. The fleet is the set
+// of all clusters, and a record is what luci stores about one of them.
 
 package luci
 
@@ -30,9 +31,13 @@ type candidate struct {
 	cluster string
 }
 
+// anyCluster is for a client of a candidate, which may belong to any cluster or to none.
+const anyCluster = ""
+
 // maxRows bounds the nodes in one form.
 const maxRows = 64
 
+// forEach calls f for all candidates in parallel, and joins the errors, each with the name of its node.
 func forEach(all []*candidate, f func(*candidate) error) error {
 	return errors.Join(parallel.Run(len(all), func(i int) error {
 		if err := f(all[i]); err != nil {
@@ -56,7 +61,7 @@ func (s *fleet) readCertificates(ctx context.Context, all []*candidate) error {
 		if err := checkName("node", n.Name); err != nil {
 			return err
 		}
-		_, n.Fingerprint, err = s.client(n.Node, "").Greet(ctx)
+		_, n.Fingerprint, err = s.client(n.Node, anyCluster).Greet(ctx)
 		return err
 	})
 	if err != nil {
@@ -80,7 +85,7 @@ func (s *fleet) authenticate(ctx context.Context, user string, all []*candidate,
 				"if its setup has failed, open that cluster to try again or give up; " +
 				"to add a missing node, choose Connect on its page")
 		}
-		hello, err := s.accounts.relayPassword(ctx, user, s.client(n.Node, ""), n)
+		hello, err := s.accounts.relayPassword(ctx, user, s.client(n.Node, anyCluster), n)
 		n.cluster = hello.Cluster
 		return err
 	})
@@ -121,6 +126,7 @@ func listedIn(doc *xmldoc.Document, all []*candidate) error {
 	})
 }
 
+// connect adds nodes to the record. Each replaces an older entry with the same name.
 func (rec *record) connect(all []*candidate) {
 	for _, n := range all {
 		rec.Nodes = append(slices.DeleteFunc(rec.Nodes, func(o Node) bool { return o.Name == n.Name }), n.Node)
@@ -137,7 +143,7 @@ func (s *fleet) register(name string, all []*candidate) (*cluster, error) {
 	if slices.Contains(s.stored("clusters"), name) {
 		return nil, fmt.Errorf("luci already manages a cluster named %s", name)
 	}
-	// Somebody may have removed the file of an earlier cluster by hand.
+	// Somebody may have removed the file of an earlier cluster by hand. Its permissions must not pass to this one.
 	if err := s.accounts.endGrants(name, "an earlier cluster had this name",
 		func(access.Permission) bool { return true }); err != nil {
 		return nil, err
@@ -150,9 +156,10 @@ func (s *fleet) register(name string, all []*candidate) (*cluster, error) {
 	return s.open(name), nil
 }
 
-// importNodes registers the cluster that authenticated nodes belong to.
+// importNodes registers the cluster that authenticated nodes belong to. all is not empty, or readCertificates would
+// have refused it.
 func (s *fleet) importNodes(ctx context.Context, all []*candidate) (*cluster, *xmldoc.Document, error) {
-	doc, err := s.client(all[0].Node, "").Config(ctx)
+	doc, err := s.client(all[0].Node, anyCluster).Config(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -194,7 +201,8 @@ func (s *fleet) importAll(ctx context.Context, nodes []Node, all []*candidate) (
 	if err := s.readCertificates(ctx, all); err != nil {
 		return "", err
 	}
-	if err := s.authenticate(ctx, "", all, nil); err != nil {
+	const noUser = "" // The command line has no user of luci.
+	if err := s.authenticate(ctx, noUser, all, nil); err != nil {
 		return "", err
 	}
 	c, _, err := s.importNodes(ctx, all)
@@ -223,13 +231,13 @@ func (r memberPages) enrolDetails(f *form, all []*candidate) (details []string) 
 	for _, s := range f.Sections {
 		for _, x := range s.Fields {
 			mayHoldSecret := x.Kind == secret || x.Name == fenceOptionsField
-			isChoice := !s.Row && x.on()
+			isChoice := !s.Row && x.on() // The rows are those of the nodes, and an empty field says nothing.
 			if isChoice && !mayHoldSecret {
 				details = append(details, x.Name+"="+x.Value)
 			}
 		}
 	}
-	if r.scope.c == nil && !r.may(access.Administer) {
+	if r.scope.c == nil && !r.may(access.Administer) { // The cluster is new to luci, so takeOwnership will follow.
 		details = append(details, r.user.Name+" gets every permission for the cluster")
 	}
 	return details
@@ -242,7 +250,7 @@ func (r memberPages) nodeRows(known []Node) (rows []*section) {
 	for n < maxRows && r.PostForm.Has(fmt.Sprint("hostname", n)) {
 		n++
 	}
-	if r.PostForm.Has("more") {
+	if r.PostForm.Has("more") { // This is the button Add Another Node.
 		n++
 	}
 	for i, node := range append(known, make([]Node, n-len(known))...) {
@@ -352,7 +360,8 @@ func (r memberPages) enroll(p *page, known []Node, done func([]*candidate) (next
 	return r.redirect(next)
 }
 
-// takeOwnership gives the user every permission for a cluster that they have brought.
+// takeOwnership makes doc the configuration that the pages show, and gives the user every permission for a cluster
+// that they have created or imported.
 func (r memberPages) takeOwnership(c *cluster, doc *xmldoc.Document) error {
 	r.SetPathValue("cluster", c.name) // for the audit log
 	c.setConfig(doc, "")
@@ -472,9 +481,10 @@ func (r memberPages) unregisterCluster(next string) (err error) {
 	s.clustersMu.Lock()
 	delete(s.clusters, c.name)
 	s.clustersMu.Unlock()
-	c.update(func() {
+	c.update(func() { // Under the cluster's lock, so that no store can write the file again.
 		c.stop()
-		err = errors.Join(c.forgetSeen(""), s.Env.FS.Remove(s.file("clusters", c.name)))
+		const keepNone = "" // forgetSeen deletes luci's copies of cluster.conf.
+		err = errors.Join(c.forgetSeen(keepNone), s.Env.FS.Remove(s.file("clusters", c.name)))
 	})
 	if err != nil {
 		return err

@@ -40,7 +40,7 @@ func (g *signal) peek() (int, <-chan struct{}) {
 	return g.count, g.next
 }
 
-// await waits for a change, but no longer than limit. It returns false if ctx ends.
+// await waits for a change, but no longer than limit. With a nil channel it just sleeps. It returns false if ctx ends.
 func (s *commonState) await(ctx context.Context, change <-chan struct{}, limit time.Duration) bool {
 	over, stop := s.Env.Clock.After(limit)
 	defer stop()
@@ -61,7 +61,9 @@ const (
 )
 
 // events is a stream of Server-Sent Events that says "look again", and nothing else:
-// the page is then fetched with the usual checks.
+// the page is then fetched with the usual checks. An event follows each change, and each heartbeat without one. The
+// parameter "since" is the number of changes that the page already has; if that is current, the first event is left
+// out.
 func (r *request) events() error {
 	changes, name := &r.s.changes, r.FormValue("cluster")
 	if name != "" {
@@ -74,8 +76,8 @@ func (r *request) events() error {
 	r.w.Header().Set("Content-Type", "text/event-stream")
 	r.w.Header().Set("X-Accel-Buffering", "no") // nginx would hold events back
 	out := http.NewResponseController(r.w)
-	_ = out.SetReadDeadline(time.Time{})
-	for seen := r.FormValue("since"); ; seen = "" {
+	_ = out.SetReadDeadline(time.Time{}) // The stream outlasts the server's limit for reading a request.
+	for isFirst := true; ; isFirst = false {
 		loggedIn := r.signIn().identify() // It reads the user's permissions again.
 		if !loggedIn {
 			break
@@ -85,7 +87,8 @@ func (r *request) events() error {
 		}
 		count, change := changes.peek()
 		_ = out.SetWriteDeadline(r.s.now().Add(writeLimit))
-		if seen != strconv.Itoa(count) {
+		pageIsCurrent := isFirst && r.FormValue("since") == strconv.Itoa(count)
+		if !pageIsCurrent {
 			fmt.Fprint(r.w, "data: changed\n\n")
 		}
 		if out.Flush() != nil {

@@ -1,6 +1,9 @@
 // This file has the pages and forms for fence devices, and for the fence methods of a node. An instance is the use of
 // a device in a node's method, with options such as the port. A proof is a recent successful status query, which shows
 // that the device could fence that node.
+//
+// A driver is haobox's own support for a hypervisor, and brings its fence agents with it. A dialog gets the root of
+// cluster.conf and the element that it edits or adds to. An element without a Parent is new, and not yet in the file.
 
 package luci
 
@@ -57,9 +60,11 @@ func driverFields(agent string, instance bool) (fields []field) {
 	return fields
 }
 
-// newerNames are the second names that the fence agent API has for some parameters.
+// newerNames are the second names that the fence agent API has for some parameters. Value is the old name and Label
+// the new one, so labelOf translates an old name, and returns "" for any other.
 var newerNames = []option{{"ipaddr", "ip"}, {"login", "username"}, {"passwd", "password"}, {"port", "plug"}}
 
+// hasField reports whether a parameter has a field, under this name or under its older one.
 func hasField(fields []field, attr string) bool {
 	return slices.ContainsFunc(fields, func(f field) bool {
 		return f.Attr == attr || labelOf(newerNames, f.Attr) == attr
@@ -92,24 +97,29 @@ func paramField(p edit.Param) field {
 // yesOrNo is for switches whose default only the agent or the daemon knows.
 var yesOrNo = []option{{"", "Default"}, {"1", "Yes"}, {"0", "No"}}
 
-// isParamOf reports whether a parameter is for an instance, or else for its device.
+// isParamOf reports whether a parameter belongs in the form of an instance, or if instance is false, in that of a
+// device. Some parameters belong in neither.
 func isParamOf(p edit.Param, instance bool) bool {
 	if p.Deprecated || slices.Contains([]string{"help", "version", "name", "agent"}, p.Name) {
 		return false
 	}
-	return instance == slices.Contains(
+	isPerNode := slices.Contains(
 		[]string{"port", "plug", "action", "delay", "uuid", "switch", "domain", "key", "nodename"}, p.Name)
+	return isPerNode == instance
 }
 
-// fenceFields are the fields of e, a fence device or an instance of one.
+// fenceFields are the fields of e, a fence device or an instance of one. The driver's fields come first, then the
+// other parameters of the agent's metadata, and then any further attributes that e has.
 func (r nodePages) fenceFields(agent string, e *xmldoc.Element) []field {
 	instance := e.Name == "device"
 	fields := driverFields(agent, instance)
 	for i, f := range fields {
-		if newer := labelOf(newerNames, f.Attr); e.Get(newer) != "" {
+		newer := labelOf(newerNames, f.Attr)
+		if e.Get(newer) != "" { // Keep the spelling that cluster.conf uses.
 			fields[i].Attr = newer
 		}
-		fields[i].Required = f.Required && e.Parent == nil // an old one may get it from elsewhere
+		// Only a new element must have the value. An existing one may get it from elsewhere.
+		fields[i].Required = f.Required && e.Parent == nil
 	}
 	meta, err := askContact(r.scope, nodeview.FenceAgent, nodeview.AgentName{Agent: agent})
 	if err != nil { // offer what nearly all agents have
@@ -133,6 +143,7 @@ func (r nodePages) fenceFields(agent string, e *xmldoc.Element) []field {
 	return withRest(fields, e, "name", "agent")
 }
 
+// nameField is the field for the name of an element. Only a new element can be given a name.
 func nameField(label string, e *xmldoc.Element) field {
 	return field{Attr: "name", Label: label, Required: true, Fixed: e.Parent != nil}
 }
@@ -179,7 +190,7 @@ func deviceLabel(device *xmldoc.Element) string {
 	return nameOf(device) + " (" + fenceType(device.Get("agent")) + ")"
 }
 
-// addInstanceDialog adds a device to a method, or to the unfencing of a node.
+// addInstanceDialog adds a device to the method at. If at is a node, it adds the device to that node's unfencing.
 func (r nodePages) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) {
 	const title = "Use a Fence Device"
 	devices := element(root, "fencedevices")
@@ -195,17 +206,17 @@ func (r nodePages) addInstanceDialog(root, at *xmldoc.Element) (*dialog, error) 
 		return r.dialogs.chooser(title, "Fence Device", "-- Select a Fence Device --", all), nil
 	}
 	blank := xmldoc.NewElement("device", "action", "on")
-	name := "addunfenceinst"
-	words := []string{nameOf(device), nameOf(at)}
+	commandName, node := "addunfenceinst", nameOf(at)
+	words := []string{nameOf(device), node}
 	if at.Name == "method" {
 		blank = xmldoc.NewElement("device")
-		name = "addfenceinst"
-		words = []string{nameOf(device), nameOf(at.Parent.Parent), nameOf(at)}
+		commandName, node = "addfenceinst", nameOf(at.Parent.Parent) // The method is in <clusternode><fence>.
+		words = []string{nameOf(device), node, nameOf(at)}
 	}
 	s := bind(deviceLabel(device), "", blank, r.fenceFields(device.Get("agent"), blank)...)
 	return newDialog(title, func(e *editor) string {
-		e.ccs(name, append(words, s.attributes("")...)...)
-		return fmt.Sprintf("Use fence device %s for %s", words[0], words[1])
+		e.ccs(commandName, append(words, s.attributes("")...)...)
+		return fmt.Sprintf("Use fence device %s for %s", nameOf(device), node)
 	}, s), nil
 }
 
@@ -274,7 +285,7 @@ func (r *clusterScope) proofs() []clusterops.FenceRow {
 
 // proofCell is good only if the device has been proven for each of the nodes.
 func (r nodePages) proofCell(proofs []clusterops.FenceRow, device string, nodes ...string) cell {
-	c, open := cell{Level: idle, Text: "Not used"}, slices.Clone(nodes)
+	c, unproven := cell{Level: idle, Text: "Not used"}, slices.Clone(nodes)
 	for _, p := range proofs {
 		if p.Device != device || !slices.Contains(nodes, p.Node) {
 			continue
@@ -286,10 +297,10 @@ func (r nodePages) proofCell(proofs []clusterops.FenceRow, device string, nodes 
 			}
 		}
 		c = cell{Level: good, Text: "Worked " + r.ago(p.CheckedAt)}
-		open = slices.DeleteFunc(open, func(n string) bool { return n == p.Node })
+		unproven = slices.DeleteFunc(unproven, func(n string) bool { return n == p.Node })
 	}
-	if len(open) > 0 {
-		return cell{Level: unknown, Text: "No proof", Note: "for " + list(open)}
+	if len(unproven) > 0 {
+		return cell{Level: unknown, Text: "No proof", Note: "for " + list(unproven)}
 	}
 	return c
 }
@@ -356,7 +367,8 @@ func (r nodePages) fencePage() error {
 		Cards:   []*card{table}})
 }
 
-// checkFencing asks all fence devices. No node can prove its own fencing, so "node" names one that should not ask.
+// checkFencing has the cluster ask the fence devices for the status of the node in the parameter "node", or of all
+// nodes. With "insist", it also sends a password that a device has rejected before.
 func (r nodePages) checkFencing() error {
 	insist := r.FormValue("insist") != ""
 	if insist && !r.confirmed(noWord) {

@@ -17,7 +17,8 @@ import (
 // maxUpload bounds a request with a file, in bytes.
 const maxUpload = maxConfBytes + maxBody
 
-// limitBodies bounds what a request may send. Only uploadPage reads a multipart body, and only for a user who may.
+// limitBodies bounds what a request may send. It runs before the login is checked. The larger limit is safe all the
+// same, because only uploadPage reads a multipart body, and only for a user who may configure the cluster.
 func limitBodies(h http.Handler) http.Handler {
 	forms, files := http.MaxBytesHandler(h, maxBody), http.MaxBytesHandler(h, maxUpload)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -37,6 +38,7 @@ func (r configPages) fileButtons() []button {
 		r.buttons.offer("Upload", "upload")...)
 }
 
+// sendConfig sends text as a download. what says in the audit log whether it has the passwords.
 func (r configPages) sendConfig(what, text string) error {
 	conf := r.scope.state.conf
 	if conf.Version == 0 {
@@ -47,6 +49,7 @@ func (r configPages) sendConfig(what, text string) error {
 		return err
 	}
 	name := fmt.Sprintf("%s-%d.cluster.conf", r.scope.c.name, conf.Version)
+	// Once the download has begun, it is too late for an error page. A failure only goes into the audit log.
 	_, r.failure = io.WriteString(r.attachment(name, "application/xml", len(text)), text)
 	return nil
 }
@@ -74,7 +77,8 @@ func (r configPages) uploadPage() error {
 	})
 }
 
-// queueFile makes a whole cluster.conf the pending change.
+// queueFile makes a whole cluster.conf the user's pending change, which waits for the review and Apply. It first puts
+// back the passwords that a download has masked.
 func (r configChanges) queueFile(name, text string) error {
 	if len(r.pending()) > 0 {
 		return errors.New("a file would replace your pending changes; apply or discard them first")

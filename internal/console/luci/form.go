@@ -77,7 +77,8 @@ type field struct {
 	Sealed, Error string
 	// check, if set, returns what is wrong with a changed value.
 	check func(*field) string
-	// forViewers is the value without its commands, or "" if it has none.
+	// forViewers replaces Value for users who may not configure the cluster. It hides the shell commands in the value,
+	// and is "" if there are none.
 	forViewers string
 }
 
@@ -91,7 +92,8 @@ func tick(on bool) string {
 	return ""
 }
 
-// attribute is the field's value in cluster.conf, "" for none.
+// attribute is the field's value in cluster.conf, "" for none. A checkbox is written, as "1" or "0", only if it
+// differs from its default.
 func (f *field) attribute() string {
 	switch {
 	case f.Kind != checkbox:
@@ -107,12 +109,12 @@ type section struct {
 	Title, Help string
 	Fields      []field
 	Row         bool
-	// at is the place of the element that the fields edit.
+	// at is the path in cluster.conf of the element that the fields edit.
 	at string
 }
 
-// bind returns a section that shows the attributes of e. Its fields' names begin with
-// prefix.
+// bind returns a section that shows the attributes of e, with passwords masked. Its fields' names begin with prefix.
+// Fields without an Attr stay as they are.
 func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 	s := &section{Title: title, Fields: slices.Clone(fields), at: placeOf(e)}
 	for i := range s.Fields {
@@ -121,13 +123,14 @@ func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 			continue
 		}
 		f.Name, f.Value = prefix+f.Attr, config.EditableValue(e.Name, f.Attr, e.Get(f.Attr))
-		if shown := config.RedactValue(e.Name, f.Attr, e.Get(f.Attr)); shown != f.Value {
-			f.forViewers = shown
+		withoutCommands := config.RedactValue(e.Name, f.Attr, e.Get(f.Attr))
+		if withoutCommands != f.Value {
+			f.forViewers = withoutCommands
 		}
 		f.Label = cmp.Or(f.Label, f.Attr)
-		f.Advanced = f.Advanced && f.Value == ""
-		switch name, named := secrets.Named(f.Value); {
-		case named:
+		f.Advanced = f.Advanced && f.Value == "" // A field that is set is never folded away.
+		switch name, isNamed := secrets.Named(f.Value); {
+		case isNamed:
 			f.Kind = secret
 			f.Options = nil
 			f.Help = "This is the named secret " + name + ". To change it, use Set a Secret."
@@ -135,7 +138,7 @@ func bind(title, prefix string, e *xmldoc.Element, fields ...field) *section {
 			f.Kind, f.Options = secret, nil
 		case f.Kind == checkbox:
 			f.Value = tick(resource.IsYes(cmp.Or(f.Value, f.Default)))
-		case f.Options != nil && labelOf(f.Options, f.Value) == "":
+		case f.Options != nil && labelOf(f.Options, f.Value) == "": // The menu must offer the present value.
 			f.Options = append(slices.Clone(f.Options), option{f.Value, cmp.Or(f.Value, "Default")})
 		}
 	}
@@ -147,7 +150,8 @@ func (s *section) Part(advanced bool) []field {
 	return slices.DeleteFunc(slices.Clone(s.Fields), func(f field) bool { return f.Advanced != advanced })
 }
 
-// get returns the field with this name or attribute, or an empty one.
+// get returns the field with this name or attribute. If there is none, it returns a new, empty field that is not in
+// the section, so that writing to it has no effect.
 func (s *section) get(name string) *field {
 	for i, f := range s.Fields {
 		if f.Attr == name || f.Name == name {
@@ -212,6 +216,7 @@ func (r *request) readForm(f *form) bool {
 	return r.posted() && f.Error == ""
 }
 
+// readField sets f.Was and f.Value from the posted form.
 func (r *request) readField(f *field) {
 	typed := r.PostForm.Get(f.Name)
 	if r.PostForm.Has("was." + f.Name) {
@@ -223,6 +228,8 @@ func (r *request) readField(f *field) {
 	case checkbox:
 		f.Value = tick(typed != "")
 	case secret:
+		// A password field always comes empty to the browser. So if nothing is typed, the password from an earlier
+		// post of this form counts, or else the old value stays. Only the box "clear." removes it.
 		purpose := "field " + r.user.Name + " " + f.Name
 		if earlier, ok := r.s.unseal(purpose, r.PostForm.Get("sealed."+f.Name)); ok {
 			typed = cmp.Or(typed, earlier)
@@ -255,9 +262,9 @@ func (f *field) fault() string {
 	case f.Value == "" || !f.changed():
 		return ""
 	}
-	_, notNumber := strconv.Atoi(f.Value)
+	_, numberErr := strconv.Atoi(f.Value)
 	switch {
-	case f.Kind == number && notNumber != nil:
+	case f.Kind == number && numberErr != nil:
 		return "Enter a whole number."
 	case f.Options != nil && labelOf(f.Options, f.Value) == "":
 		return "Choose one from the list."
@@ -282,8 +289,8 @@ func (r *request) serveForm(p *page, submit func() (next string, err error)) err
 	return r.show(p)
 }
 
-// typedValues shows the changed fields of a form that cannot come back, because somebody has
-// deleted what it edits.
+// typedValues shows the changed fields of a form on an error page. The form itself may be unable to come back, for
+// example because somebody has deleted what it edits.
 func (r *request) typedValues() []*card {
 	c := &card{Title: "What You Typed", Head: []string{"Field", "Value"}}
 	for _, name := range slices.Sorted(maps.Keys(r.PostForm)) {
@@ -333,8 +340,9 @@ func (r *request) confirm(p *page, word string) error {
 	}
 	r.PostForm.Del("word")
 	r.PostForm.Set("confirmed", "1")
-	// Make sure that the form has askedField, even if it is empty. Without that field, "confirmed" would also answer
-	// any question that a node asks later, which the user has not seen.
+	// askedField has the ID of the node's question that "confirmed" answers. Make sure that the form has it, even if
+	// it is empty. Without it, "confirmed" would also answer any question that a node asks later, which the user has
+	// not seen.
 	r.PostForm.Set(askedField, r.PostForm.Get(askedField))
 	return r.show(p)
 }

@@ -1,6 +1,7 @@
 // This file is what luci adds to an operation of the node API: the user's permissions, a line in the audit log, and
-// the choice of a node. The node has all other checks. press.go is the way of a button, and api_nodes.go
-// that of a program.
+// the choice of a node. The node has all other checks. Both the buttons of pages and the API use this file.
+//
+// A peer is a node that luci talks to. The contact is the peer with the best view of the cluster.
 
 package luci
 
@@ -83,6 +84,7 @@ func switchesOf(in any) (set []string) {
 }
 
 // withhold removes from a node's answer the output of the applications that the user may neither run nor configure.
+// It follows pointers until it finds an api.OutputHolder. Other answers have no such output.
 func (r *clusterScope) withhold(answer any) {
 	if holder, is := answer.(api.OutputHolder); is && !r.may(access.Configure) {
 		holder.Withhold(func(service string) bool { return r.mayRunService(status.Short(service)) })
@@ -108,8 +110,8 @@ type forwarder struct {
 	readOnly bool
 }
 
-// endpoint returns the way to the node on, or if that is nil, to the nodes that have the best view of the cluster. The
-// node that the input acts on comes last, because it may be about to stop.
+// endpoint chooses the nodes for a request. If on is not nil, it is the only one, and so is the recipient of an
+// addressed input. Otherwise they are the nodes that answer, without those that are outside a running cluster.
 func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 	if on != nil {
 		return forwarder{c, []*peer{on}, op.ReadOnly}
@@ -123,17 +125,19 @@ func (c *cluster) endpoint(op rpc.Spec, on *peer, in any) forwarder {
 		leftOut := p != state.contact && state.outsideCluster(p.Name)
 		return p.status == nil || leftOut
 	})
+	const first, second, third, last = 1, 2, 3, 4
 	rank := func(p *peer) int {
 		switch {
+		// The node that the input acts on may be about to stop.
 		case p.Name == targetOf(in):
-			return 2
+			return last
 		// Prefer luci's own machine for an action on nodes. A node never fences itself, so luci survives the action.
 		case op.Permission == access.RunNodes && c.s.runsOn(p):
-			return -1
-		case p != state.contact:
-			return 1
+			return first
+		case p == state.contact:
+			return second
 		}
-		return 0
+		return third
 	}
 	slices.SortStableFunc(nodes, func(a, b *peer) int { return cmp.Compare(rank(a), rank(b)) })
 	return forwarder{c, nodes, op.ReadOnly}
@@ -168,6 +172,8 @@ func (f forwarder) Call(ctx context.Context, r rpc.Request, progress func(string
 	return reply, err
 }
 
+// callNode sends a request to one node. If that is a member, the call is cancelled as soon as the node is lost. The
+// goroutine that watches for this ends with the call.
 func (f forwarder) callNode(ctx context.Context, p *peer, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	if err := p.reachable(); err != nil {
 		return rpc.Reply{}, rpc.Unreachable(err)

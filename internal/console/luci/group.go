@@ -14,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 )
 
-// A group has the same record as a user, and the same pages. The beginning of a name says
-// what it names. No system account has a colon in its name.
+// A group has the same record as a user, in the same folder, and the same pages. These prefixes of a record's name say
+// what it stands for. They cannot clash with a system account, whose name never has a colon.
 const (
 	systemGroup = "group:"
 	oidcGroup   = "oidc-group:"
@@ -31,13 +31,15 @@ func isGroup(name string) bool {
 // takesPassword reports whether a name can be used with a password.
 func takesPassword(name string) bool { return !isGroup(name) && !strings.HasPrefix(name, oidcUser) }
 
-// checkEntry is checkName for a user or a group. Others choose the names of groups: "domain admins", "/it/linux".
+// checkEntry checks the name of a user or a group. The rules for groups are looser, because their names come from a
+// directory or a provider: "domain admins", "/it/linux".
 func checkEntry(name string) error {
 	if !isGroup(name) {
 		return checkName("user", name)
 	}
 	_, group, _ := strings.Cut(name, ":")
-	fitsFileName := group != "" && len(url.PathEscape(name)) <= 200
+	const maxEscapedName = 200 // The escaped name, with a suffix, is the name of the record's file.
+	fitsFileName := group != "" && len(url.PathEscape(name)) <= maxEscapedName
 	if !fitsFileName || strings.ContainsFunc(group, func(r rune) bool { return !unicode.IsPrint(r) }) {
 		return fmt.Errorf("%q cannot be the name of a group: it is empty, too long, or contains a control character",
 			group)
@@ -45,7 +47,8 @@ func checkEntry(name string) error {
 	return nil
 }
 
-// groupsOf reads the records of the groups that an origin names. A damaged one gives nothing.
+// groupsOf reads luci's records for the groups of an account. The origin is who has confirmed that account: the
+// system, or the provider of OpenID Connect. A damaged record is skipped, and so grants nothing.
 func (s *accountStore) groupsOf(o *origin) (groups []*user) {
 	if len(o.account.Groups) == 0 {
 		return nil
@@ -113,16 +116,19 @@ func grantAction(name string, words []string, give bool) string {
 }
 
 func (s *accountStore) grant(name string, words []string, give bool) error {
-	err := s.updateUser(name, give && isGroup(name), func(u *user) error {
+	createIfMissing := give && isGroup(name)
+	err := s.updateUser(name, createIfMissing, func(u *user) error {
 		for _, word := range words {
 			if err := s.grantWord(u, word, give); err != nil {
 				return err
 			}
 		}
-		if i := slices.IndexFunc(words, u.holds); !give && i >= 0 {
+		// A revocation that leaves the permission in effect would mislead. After an error, nothing is saved.
+		stillHeld := slices.IndexFunc(words, u.holds)
+		if !give && stillHeld >= 0 {
 			return fmt.Errorf("nothing was revoked, because %s would keep %s as root, "+
 				"or through a role or another permission; revoke that too",
-				name, words[i])
+				name, words[stillHeld])
 		}
 		return nil
 	})
@@ -136,13 +142,15 @@ func (s *accountStore) grant(name string, words []string, give bool) error {
 }
 
 // readWord splits a word of Grant. cluster is "" for a role, and for a permission that is not given per cluster.
-func readWord(word string) (cluster, p string) {
+func readWord(word string) (cluster, permission string) {
 	if word == "admin" {
 		return "", string(access.Administer)
 	}
 	dot := strings.LastIndexByte(word, '.')
-	if i := strings.Index(word, "."+string(access.RunService(""))); i >= 0 {
-		dot = i // The name of a service may have dots.
+	// The permission for one service ends in that service's name, which may have dots. So split before its prefix.
+	servicePrefix := strings.Index(word, "."+string(access.RunService("")))
+	if servicePrefix >= 0 {
+		dot = servicePrefix
 	}
 	if dot <= 0 {
 		return "", word
@@ -159,15 +167,17 @@ func (u *user) holds(word string) bool {
 	if u.may(access.Permission(p), cluster) {
 		return true
 	}
-	_, single := access.Permission(p).Service()
-	return single && u.may(access.RunServices, cluster)
+	_, forOneService := access.Permission(p).Service()
+	return forOneService && u.may(access.RunServices, cluster)
 }
 
+// grantWord applies one word of Grant to a record. labelOf returns "" for a permission that is not in the list, and
+// access.OfRole returns nil for a word that is not a role.
 func (s *accountStore) grantWord(u *user, word string, give bool) error {
 	cluster, p := readWord(word)
-	service, single := access.Permission(p).Service()
-	isPerCluster := single || labelOf(clusterPermissions, p) != ""
-	givesOneService := single && give
+	service, forOneService := access.Permission(p).Service()
+	isPerCluster := forOneService || labelOf(clusterPermissions, p) != ""
+	givesOneService := forOneService && give
 	switch {
 	case cluster == "" && labelOf(globalPermissions, p) != "":
 		u.Global = access.With(u.Global, access.Permission(p), give)

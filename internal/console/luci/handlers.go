@@ -1,7 +1,10 @@
-package luci
-
 // This file has the types that serve a request. Each embeds only the request, which is the exchange with the browser.
 // A group of pages names the parts that it uses in its fields, so it cannot call any other by accident.
+//
+// Each type's method "of" is its constructor. It ignores its receiver, and is a method only so that the generic
+// function "as" can call it: as[nodePages](r) returns the nodePages for a request.
+
+package luci
 
 // signIn finds out who sends a request, and begins and ends logins.
 type signIn struct{ *request }
@@ -20,7 +23,8 @@ type clusterScope struct {
 	c *cluster
 	// state is what luci knew of that cluster when the request got its turn.
 	state *snapshot
-	// leaveTurn gives up the request's places in the cluster's admission before it ends.
+	// leaveTurn lets the next request for the cluster in before this one has ended. Only a few have their turn at a
+	// time. A second call does nothing.
 	leaveTurn func()
 }
 

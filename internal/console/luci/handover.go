@@ -50,6 +50,7 @@ func (s *fleet) HandOver(ctx context.Context, cluster string, nodes []Node) erro
 	for _, n := range nodes {
 		all = append(all, &candidate{Node: n})
 	}
+	// s.command writes the audit log before and after the work, which returns the cluster's name for that log.
 	return s.command("Connect Nodes: "+describeNodes(all), func() (string, error) {
 		s.scan()
 		c := s.cluster(cluster)
@@ -64,6 +65,7 @@ func (s *fleet) HandOver(ctx context.Context, cluster string, nodes []Node) erro
 			return cluster, err
 		case c == nil:
 			_, err = s.register(cluster, all)
+		// Two clusters can have the same name. It is the same cluster only if luci already knows one of the machines.
 		case !slices.ContainsFunc(c.record.Nodes, func(n Node) bool { return hasMachine(nodes, n) }):
 			err = fmt.Errorf("luci manages other machines as cluster %s; remove that cluster from luci first", cluster)
 		}
@@ -74,10 +76,13 @@ func (s *fleet) HandOver(ctx context.Context, cluster string, nodes []Node) erro
 	})
 }
 
+// hasMachine reports whether n is among all. A machine is known by its certificate, whatever its name or address.
 func hasMachine(all []Node, n Node) bool {
 	return slices.ContainsFunc(all, func(o Node) bool { return o.Fingerprint == n.Fingerprint })
 }
 
+// awaitHandover writes the file for the running luci, and waits until that has removed it. After a timeout the file
+// stays, so luci can still take it later.
 func (s *fleet) awaitHandover(ctx context.Context, cluster string, nodes []Node) error {
 	if err := s.save(handoverFolder, cluster, nodes); err != nil {
 		return err

@@ -26,16 +26,17 @@ type incident struct {
 	// Safe has the one button that cannot destroy data and usually helps. Others has the rest.
 	Safe, Others []button
 
-	// group is zero for a problem between luci and the cluster.
+	// group is the incident as the cluster reports it. It is zero for a problem that only luci has found.
 	group statuspage.Incident
 }
 
 // Key identifies the incident across live updates.
 func (x incident) Key() string { return string(x.kind) + " " + x.object }
 
-// An incident lists so many effects and messages, and has the buttons of as many problems. Ours: it must fit a phone.
+// These limits keep an incident small enough for a phone. They are our choice.
 const (
-	maxEffects  = 6
+	maxEffects = 6
+	// maxMessages is how many of its problems an incident quotes, and takes buttons from.
 	maxMessages = 12
 	// maxHistory is how many events of its service an incident lists.
 	maxHistory = 4
@@ -66,7 +67,8 @@ func (s *snapshot) groupProblems(own []problem) {
 	slices.SortStableFunc(s.Incidents, func(a, b incident) int { return b.Level.urgency() - a.Level.urgency() })
 }
 
-// explains reports whether a problem between luci and the cluster follows from the incident.
+// explains reports whether a problem that luci has found follows from the incident. kindSilent is a node that does not
+// answer luci, and kindDrifted one with another version of the configuration.
 func (x incident) explains(p problem) bool {
 	switch p.kind {
 	case kindSilent:
@@ -81,13 +83,15 @@ func (x incident) explains(p problem) bool {
 	return false
 }
 
+// describeIncident puts an incident of the cluster into words that every user may see.
 func (s *snapshot) describeIncident(group statuspage.Incident) incident {
 	cause, public := group.Cause, group
 	// All users share a snapshot, and not all may see an application's error. forUser adds it for those who may.
 	public.LastError = api.LastError{}
 	cause.Level, cause.Text = group.Level, public.Title()
 	if group.Fault != nil && cause.Text == group.Cause.Text {
-		cause.Text = capital(cause.Text) // The other texts may begin with a name.
+		// This text is about a fence device. Any other may begin with a name, which must keep its case.
+		cause.Text = capital(cause.Text)
 	}
 	x := incident{problem: s.describe(cause), group: group}
 	redact := s.conf.Redactor().Text
@@ -133,7 +137,7 @@ func (r buttonMaker) incidents(n int) (out []incident) {
 	unfinished := func(x incident) bool { return x.kind == kindUnfinished }
 	all := slices.DeleteFunc(slices.Clone(r.scope.state.Incidents), unfinished)
 	for i, x := range all {
-		if i == n && len(all) > n+1 {
+		if i == n && len(all) > n+1 { // A single further incident is shown, in place of "and 1 more".
 			rest := incident{problem: problem{Level: idle, What: fmt.Sprintf("and %d more", len(all)-n)}}
 			if n < maxProblems {
 				rest.Safe = []button{{Label: "Show All", Href: r.scope.url("", "needs", "all")}}

@@ -25,7 +25,7 @@ type job struct {
 	task task
 	// lines has the progress for a request that waits. If it is full, lines are dropped.
 	lines chan string
-	// err is set when ended is closed.
+	// ended is closed when the work has returned. Only then may err, its result, be read.
 	ended chan struct{}
 	err   error
 }
@@ -42,8 +42,8 @@ const (
 // startJob runs work, which must not use a request. t needs its Title, its User and at least one of its Steps. The
 // caller then calls either collect or detach, unless work itself calls finishTask.
 //
-// It fails if the task is refused, or if the cluster's context has ended; c.store then does not call its function. If
-// only the write to the disk fails, the job runs all the same, and a restart of luci would forget its task.
+// It fails if the task is refused, or if the cluster's context has ended. If only the write to the disk fails, the job
+// runs all the same, and a restart of luci would forget its task.
 func (c *cluster) startJob(t task, work func(context.Context, *job) error) (*job, error) {
 	t.ID, t.Began = rand.Text(), c.s.now()
 	var j *job
@@ -59,14 +59,15 @@ func (c *cluster) startJob(t task, work func(context.Context, *job) error) (*job
 			j.err = work(client.WithUser(c.ctx, t.User), j)
 		})
 	})
-	if j == nil {
+	if j == nil { // Either addTask has refused, or the context has ended and c.store has not called the function.
 		return nil, cmp.Or(err, refused)
 	}
 	c.s.warn("keep a task", err)
 	return j, nil
 }
 
-// forAllUsers returns a node's text without secrets and without the answers of applications.
+// forAllUsers makes a node's text fit for every user of the cluster. It removes secrets and what applications have
+// answered to health checks, and shortens the rest.
 func (c *cluster) forAllUsers(text string) string {
 	return fold.Short(config.WithoutPasswords(c.snapshot().conf.Redactor().Text(api.WithoutAnswers(text))), maxOutcome)
 }
@@ -99,7 +100,7 @@ func (j *job) progress(line string) {
 	}
 }
 
-// collect returns the error of a job that has ended. The caller tells the user, so the task goes.
+// collect returns the error of a job that has ended. It drops the task, because the caller tells the user the result.
 func (j *job) collect() error {
 	j.c.s.warn("forget a task", j.c.dropTask(j.id))
 	return j.err

@@ -1,4 +1,5 @@
-// This file begins and ends the logins of browsers.
+// This file begins and ends the logins of browsers. A login is a session: it lives in luci's memory, and the browser
+// has a cookie for it. What a handler puts into r.action and r.failure goes into the audit log.
 
 package luci
 
@@ -17,7 +18,7 @@ import (
 
 const (
 	cookieName = "__Host-luci"
-	// DefaultIdle ends a login that is not used, as in the original.
+	// DefaultIdle ends a login that is not used, as in RHEL 6's luci.
 	DefaultIdle = 15 * time.Minute
 	// loginLimit ends every login.
 	loginLimit = 12 * time.Hour
@@ -27,8 +28,9 @@ const (
 
 // login is a browser that has shown who it is. accountStore.mu guards usedAt, unconfirmedSince and notices.
 type login struct {
+	// origin is who has confirmed the user: luci's own password, the system, or a provider of OpenID Connect.
 	*origin
-	// id names the login on the page Logins. It opens nothing.
+	// id names the login on the page Logins. Unlike the cookie, it gives no access.
 	id string
 	// from is the address of the browser at the login.
 	from string
@@ -45,7 +47,8 @@ type login struct {
 
 func (s *accountStore) expired(l *login) bool { return s.now().After(s.expiry(l)) }
 
-// loginKey is a hash, so the time that a lookup takes says nothing about cookies.
+// loginKey returns the key of the request's login in accountStore.logins. It is a hash of the cookie, so the time that
+// a lookup takes says nothing about valid cookies. Without a cookie it is zero, which matches no login.
 func (r *request) loginKey() (key [sha256.Size]byte) {
 	if c, err := r.Cookie(cookieName); err == nil {
 		key = sha256.Sum256([]byte(c.Value))
@@ -88,6 +91,7 @@ func (r signIn) setCookie(name, value string, maxAge int, site http.SameSite) {
 	})
 }
 
+// beginLogin gives the browser a new login in place of any that it has, and drops all logins that have expired.
 func (r signIn) beginLogin(u *user) {
 	token, now := rand.Text(), r.s.now()
 	r.user, r.login = u, &login{
@@ -117,7 +121,8 @@ const (
 	errNoSystemCheck = refusal("luci could not check the password with the system; see its log for the reason")
 )
 
-// checkPassword limits guesses, and does the work of a check for unknown users, too.
+// checkPassword returns the user if the password is right. Each attempt is charged to a budget of guesses, and a right
+// one is refunded. An unknown user costs the same work, so the time does not show which users exist.
 func (r signIn) checkPassword(name, password string) (*user, error) {
 	guess, done, err := r.beginGuess(name)
 	if err != nil {
@@ -162,9 +167,9 @@ func (r signIn) askLogin() error {
 func (r signIn) showLogin(v loginView) error {
 	v.OIDC = r.s.oidcLink(v.Next)
 	if v.Resume != "" {
-		v.OIDC = r.s.oidcLink("") // in another tab
+		v.OIDC = r.s.oidcLink("") // That login opens in another tab, so that this one keeps the form.
 	}
-	if v.Name == root && r.s.hasAdministrator() {
+	if v.Name == root && r.s.hasAdministrator() { // root can log in only until there is another administrator.
 		v.Error = sentence(errRoot)
 	}
 	return r.show(&page{Title: "Login", template: "login", Data: v})

@@ -1,3 +1,5 @@
+// This file has the page Node Logs, which merges the logs of all nodes into one list.
+
 package luci
 
 import (
@@ -27,8 +29,11 @@ func (r *clusterScope) logLines(age time.Duration, words, node string) (lines []
 		})
 		return err
 	})
-	var silent, reasons []string
-	leftOut := map[string][]string{} // the nodes of each reason
+	// Only the first node that fails gets a notice with its error. The others are just named, in silent.
+	var silent []string
+	// A node that answers may give reasons why it has left out lines. Each reason gets one notice for all its nodes.
+	var reasons []string
+	nodesOfReason := map[string][]string{}
 	for i, log := range logs {
 		name := peers[i].Name
 		if errs[i] != nil && missing == nil {
@@ -37,13 +42,14 @@ func (r *clusterScope) logLines(age time.Duration, words, node string) (lines []
 			silent = append(silent, name)
 		}
 		for _, text := range log.LeftOut {
-			if leftOut[text] == nil {
+			if nodesOfReason[text] == nil {
 				reasons = append(reasons, text)
 			}
-			leftOut[text] = append(leftOut[text], name)
+			nodesOfReason[text] = append(nodesOfReason[text], name)
 		}
 		for _, l := range slices.Backward(log.Lines) {
 			l.Text = r.redact(l.Text)
+			// Search again here: an old ricci ignores the words, and a search must not find a masked secret.
 			if matches(words, l.Program, l.Text) {
 				lines = append(lines, logLine{l, name})
 			}
@@ -54,10 +60,11 @@ func (r *clusterScope) logLines(age time.Duration, words, node string) (lines []
 	}
 	for _, text := range reasons {
 		who := "Node"
-		if len(leftOut[text]) > 1 {
+		if len(nodesOfReason[text]) > 1 {
 			who = "Nodes"
 		}
-		missing = append(missing, notice{busy, fmt.Sprintf("%s %s: %s.", who, list(leftOut[text]), r.redact(text))})
+		missing = append(missing,
+			notice{busy, fmt.Sprintf("%s %s: %s.", who, list(nodesOfReason[text]), r.redact(text))})
 	}
 	slices.SortStableFunc(lines, func(a, b logLine) int { return b.Time.Compare(a.Time) })
 	return lines, missing
@@ -77,7 +84,7 @@ func (r overviewPages) logsPage() error {
 		Tab: "logs", Buttons: tabs("", age, ages), template: "logs",
 		Search: "Search the logs", SearchKeeps: map[string]string{"age": age, "node": node},
 	}
-	for i, o := range ages {
+	for i, o := range ages { // tabs has made one button for each age. Their links must keep the search and the node.
 		p.Buttons[i].Href = r.scope.url("logs", "age", o.Value, "q", words, "node", node)
 	}
 	if node != "" {
@@ -93,11 +100,12 @@ func (r overviewPages) logsPage() error {
 		Href string
 		Tint int
 	}
-	lines, missing := r.scope.logLines(must(time.ParseDuration(age)), words, node)
+	lines, missing := r.scope.logLines(must(time.ParseDuration(age)), words, node) // age is one of ages.
 	var rows []row
 	for _, l := range paginate(r.request, p, lines) {
-		rows = append(rows, row{l, r.scope.url("logs", "age", age, "q", words, "node", l.Node),
-			slices.Index(r.scope.state.peers, r.scope.state.peer(l.Node)) % tints})
+		href := r.scope.url("logs", "age", age, "q", words, "node", l.Node)
+		tint := slices.Index(r.scope.state.peers, r.scope.state.peer(l.Node)) % tints
+		rows = append(rows, row{logLine: l, Href: href, Tint: tint})
 	}
 	p.Notices, p.Data = missing, rows
 	return r.show(p)

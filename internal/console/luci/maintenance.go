@@ -1,4 +1,6 @@
-// This file has the actions on a cluster as a whole, and the support report.
+// This file has the actions on a cluster as a whole, and the support report. Most actions go through press, which
+// calls an operation on a node in the background. Its order says how the page presents that: title is for the audit
+// log and the list of tasks, and done tells the user of a success.
 
 package luci
 
@@ -28,7 +30,7 @@ func (r buttonMaker) maintenanceButton() []button {
 	if !r.scope.state.status.Member || r.scope.state.inMaintenance() {
 		return nil
 	}
-	return r.offer("Maintenance Mode", "disarm")
+	return r.offer("Maintenance Mode", "disarm") // The address has the older name of maintenance mode.
 }
 
 func (r maintenancePages) maintenancePage() error {
@@ -51,7 +53,7 @@ func (r maintenancePages) maintenancePage() error {
 	if !r.readForm(p.Form) {
 		return r.show(p)
 	}
-	minutes, _ := strconv.Atoi(s.get("minutes").Value)
+	minutes, _ := strconv.Atoi(s.get("minutes").Value) // readForm has checked it.
 	length, reason := phrase.Count(minutes, "minute"), r.scope.redact(s.get("reason").Value)
 	return press(r.scope, maintenance.TurnOn, order[maintenance.Mode]{
 		title: strings.TrimSuffix("Maintenance mode for "+length+": "+quoted(reason, maxQuoted), ": "),
@@ -62,6 +64,7 @@ func (r maintenancePages) maintenancePage() error {
 
 // endMaintenance asks first if that will get a node fenced.
 func (r maintenancePages) endMaintenance() error {
+	// These nodes have failed, and are not known to be off.
 	missing := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(n string) bool {
 		return !r.scope.state.unfenced(n)
 	})
@@ -94,7 +97,7 @@ func (r maintenancePages) newKey() error {
 	}, rekey.Request{})
 }
 
-// connectedNode returns the node that the parameter "name" names.
+// connectedNode returns the node that the parameter "name" names. It fails unless luci can reach that node.
 func (r *clusterScope) connectedNode() (*peer, error) {
 	name := r.FormValue("name")
 	if p := r.state.peer(name); p != nil {
@@ -103,6 +106,7 @@ func (r *clusterScope) connectedNode() (*peer, error) {
 	return nil, fmt.Errorf("luci is not connected to a node %.80q; choose Connect on the node's page", name)
 }
 
+// restoreFile replaces the cluster.conf on a node's disk by the configuration that is active.
 func (r maintenancePages) restoreFile() error {
 	p, err := r.scope.connectedNode()
 	if err != nil {

@@ -23,11 +23,12 @@ var (
 	maskTag       = lazyregexp.New(`\*\*\*#[\w-]+`)
 )
 
-// maskOf returns what stands for a secret at one kind of place of this cluster. Without luci's key, it is of no use
-// for a guess.
+// maskOf returns the tagged mask for a secret. place is "ELEMENT ATTRIBUTE" or "comment". The tag depends on it and on
+// the cluster, so a mask that is copied to another kind of attribute does not bring the secret there. Nobody can test
+// a guess against the tag without luci's key.
 func (r masker) maskOf(place, secret string) string {
-	const length = 12
-	return masked + "#" + r.s.sign("", fmt.Sprintf("mask %q %q %q", r.scope.c.name, place, secret))[:length]
+	const tagLength, noUser = 12, ""
+	return masked + "#" + r.s.sign(noUser, fmt.Sprintf("mask %q %q %q", r.scope.c.name, place, secret))[:tagLength]
 }
 
 // maskOfComment returns the comment that stands for another. XML allows no two hyphens in a row there.
@@ -35,12 +36,13 @@ func (r masker) maskOfComment(text string) string {
 	return "<!-- " + strings.ReplaceAll(r.maskOf("comment", text), "--", "-_") + " -->"
 }
 
-// maskValues masks the attributes of doc that have a secret, and returns their values by their masks.
+// maskValues masks the attributes of doc that have a secret. It returns their real values, by keys of the form
+// "ELEMENT ATTRIBUTE MASKED-VALUE".
 func (r masker) maskValues(doc *xmldoc.Document, tagged bool) map[string]string {
-	hide, values := config.RedactorOf(doc, r.scope.state.conf.Doc), map[string]string{}
+	redactor, values := config.RedactorOf(doc, r.scope.state.conf.Doc), map[string]string{}
 	doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range slices.Clone(e.Attrs) {
-			shown, place := hide.Value(e.Name, a.Name, a.Value), e.Name+" "+a.Name
+			shown, place := redactor.Value(e.Name, a.Name, a.Value), e.Name+" "+a.Name
 			if shown == a.Value {
 				continue
 			}
@@ -78,10 +80,13 @@ func (r masker) unmask(base *xmldoc.Document, text string) (*xmldoc.Document, er
 	// old password back, as an old file without masks would. If the history cannot be read, err says what to do.
 	revisions, _ := r.scope.history()
 	for _, v := range revisions[:min(len(revisions), maxRevisions)] {
-		if old, missing := r.scope.revision(v.Version); missing == nil {
-			if doc, err := r.unmaskFrom(text, base, old); err == nil {
-				return doc, nil
-			}
+		old, readErr := r.scope.revision(v.Version)
+		if readErr != nil {
+			continue
+		}
+		unmasked, unmaskErr := r.unmaskFrom(text, base, old)
+		if unmaskErr == nil {
+			return unmasked, nil
 		}
 	}
 	return nil, err
@@ -98,16 +103,20 @@ func (u unknownMask) Error() string {
 		"or read the configuration again", string(u), masked)
 }
 
+// unmaskFrom parses text, and replaces its masks by the secrets and comments of sources. It returns an unknownMask if
+// one of the masks fits none of them.
 func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Document, error) {
 	const tagged = true
-	comments, values, plain := map[string]string{}, map[string]string{}, map[string]bool{}
+	comments := map[string]string{} // by their masks
+	values := map[string]string{}   // by the keys of maskValues
+	inSources := map[string]bool{}  // all values of attributes, secret or not
 	for _, source := range sources {
 		for _, c := range comment().FindAllString(string(clusterops.XMLOf(source)), -1) {
 			comments[r.maskOfComment(c)] = c
 		}
 		source.Root.Walk(func(e *xmldoc.Element) {
 			for _, a := range e.Attrs {
-				plain[a.Value] = true
+				inSources[a.Value] = true
 			}
 		})
 		for mask, value := range r.maskValues(source.Clone(), tagged) {
@@ -135,7 +144,7 @@ func (r masker) unmaskFrom(text string, sources ...*xmldoc.Document) (*xmldoc.Do
 				continue
 			}
 			// Without a tag, the asterisks may be a value that the file has always had.
-			if maskTag().MatchString(a.Value) || !plain[a.Value] {
+			if maskTag().MatchString(a.Value) || !inSources[a.Value] {
 				lost = unknownMask(fmt.Sprintf("%.40s of <%.40s> in line %d", a.Name, e.Name, e.Pos().Line))
 			}
 		}

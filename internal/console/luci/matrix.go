@@ -57,7 +57,8 @@ type (
 	matrixCell struct{ Class, Text, Choice, Label, Href string }
 )
 
-// A matrix with more nodes or services than these is compact, unless the user chooses. Ours: what fits on a laptop.
+// A matrix with more nodes or services than these is compact, unless the user chooses otherwise. Our choice: it is
+// what fits on a laptop.
 const (
 	roomyNodes    = 4
 	roomyServices = 20
@@ -66,14 +67,15 @@ const (
 // viewOptions are the parts of the address that say how the matrix is shown. Every link in it keeps them.
 var viewOptions = []string{"q", "only", "sort", "form"}
 
-// overviewURL is the address of the overview as it is shown now, with other values for some names.
+// overviewURL is the address of the overview as it is shown now, with other values for some names. query has names
+// and values in turn.
 func (r overviewPages) overviewURL(query ...string) string {
 	for _, name := range viewOptions {
-		set := false
+		overridden := false
 		for pair := range slices.Chunk(query, 2) {
-			set = set || pair[0] == name
+			overridden = overridden || pair[0] == name
 		}
-		if !set {
+		if !overridden {
 			query = append(query, name, r.FormValue(name))
 		}
 	}
@@ -91,7 +93,8 @@ func (r overviewPages) viewURL(name, value string) string {
 		"if", r.FormValue("if"), "service", r.FormValue("service"), "node", r.FormValue("node"))
 }
 
-// matrix is made once for each configuration, when somebody first looks.
+// matrix returns which nodes each service may run on. It is computed once for each configuration, and shared by all
+// requests, so callers must not change it.
 func (r overviewPages) matrix() *explain.Matrix {
 	c, conf := r.scope.c, r.scope.state.conf
 	c.matrixMu.Lock()
@@ -116,7 +119,7 @@ func (r overviewPages) matrixView(p *page, moves map[string]plannedMove) *matrix
 	v := &matrixView{Compact: form == "compact", Query: r.FormValue("q"), Kept: r.URL.Query(),
 		Sites: siteGroups(r.scope.state.conf), Columns: r.matrixColumns(m), Empty: "No service to display"}
 	v.Kept.Del("q")
-	v.Kept.Del("from")
+	v.Kept.Del("from") // A new search begins on the first page.
 	rows := r.matchingRows(m)
 	troubled := slices.DeleteFunc(slices.Clone(rows), func(row explain.Row) bool {
 		_, moving := moves[row.Name]
@@ -232,18 +235,21 @@ func (r overviewPages) sortRows(m *explain.Matrix, rows []explain.Row, moves map
 
 const digits = "0123456789"
 
-// compareNames ignores case, and puts web9 before web10.
+// compareNames ignores case, and puts web9 before web10: with the same stem, the shorter number is the smaller one.
 func compareNames(a, b string) int {
 	x, y := strings.TrimRight(a, digits), strings.TrimRight(b, digits)
 	return cmp.Or(strings.Compare(strings.ToLower(x), strings.ToLower(y)), cmp.Compare(len(a), len(b)),
 		strings.Compare(a, b))
 }
 
+// ordinal returns "1st", "2nd" and so on. It returns "" for 0, which is the rank of a node outside the failover
+// domain.
 func ordinal(n int) string {
+	isTeen := n%100/10 == 1
 	switch {
 	case n == 0:
 		return ""
-	case n%10 > 3 || n%100/10 == 1:
+	case n%10 > 3 || isTeen:
 		return strconv.Itoa(n) + "th"
 	}
 	return strconv.Itoa(n) + []string{"th", "st", "nd", "rd"}[n%10]
@@ -262,7 +268,8 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 	if v.State != "started" {
 		verb, out.Href = "enable", r.whatIf("enable", row.Name, "")
 	}
-	if row.Copies != "" {
+	isClone := row.Copies != "" // Copies is the number of its instances, or "all".
+	if isClone {
 		out.Href, out.Note = out.State.Href, "instances: "+row.Copies
 	}
 	word := cmp.Or(state.Brief, state.Text)
@@ -272,9 +279,10 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 		}
 		node := m.Columns[i].Name
 		c, what := matrixCell{Class: "free", Choice: ordinal(place.Choice)}, place.String()
-		switch x, isInstance := instanceOn(v, node); {
+		instance, isInstance := instanceOn(v, node)
+		switch {
 		case isInstance:
-			r.fillInstanceCell(&c, x, moves, out.State.Href)
+			r.fillInstanceCell(&c, instance, moves, out.State.Href)
 		case node == move.To:
 			c.Class, c.Text = "arrives", "Would start"
 		case node == move.From:
@@ -283,9 +291,9 @@ func (r overviewPages) matrixRow(m *matrixView, row explain.Row, moves map[strin
 			c.Class, c.Text, c.Href = "owner "+string(state.Level), word, out.State.Href
 		case !place.Allowed:
 			c.Class = "barred"
-		case r.scope.state.active(node) && row.Copies == "":
+		case r.scope.state.active(node) && !isClone:
 			c.Href = r.whatIf(verb, row.Name, node)
-		default:
+		default: // The node takes no services now, or has no instance of this clone.
 			c.Class = "away"
 		}
 		if node == v.Node {

@@ -1,3 +1,7 @@
+// This file adds and removes nodes, with the edits and the checks of "haobox join" and "haobox node remove". In a
+// running cluster, a member removes the node. In a stopped one, luci edits cluster.conf itself. To wipe a removed node
+// is to delete the cluster's configuration and secrets there. The other nodes then revoke their trust in it.
+
 package luci
 
 import (
@@ -15,27 +19,30 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file adds and removes nodes, with the edits and the checks of "haobox join" and "haobox node remove". In a
-// running cluster, a member removes the node. In a stopped one, luci edits cluster.conf itself. To wipe a removed node
-// is to delete the cluster's configuration and secrets there. The other nodes then revoke their trust in it.
-
+// addNodesPage serves the form Add Nodes. "Particulars" are the settings that differ from node to node, such as the
+// guest name. enroll adds the rows for the nodes, checks their certificates and passwords, and then calls the
+// function.
 func (r memberPages) addNodesPage() error {
-	choices, particulars := setupSection(setup{}), r.particularsSection(setup{})
+	head := &section{} // enroll fills in the first section.
+	options, particulars := setupSection(setup{}), r.particularsSection(setup{})
 	p := &page{Title: "Add Nodes", Tab: "nodes",
 		Lead: "This takes effect immediately. A new node is fenced in the same way as the others, " +
 			"which is tested first.",
-		Form: &form{Sections: []*section{{}, choices, particulars}, Button: "Add Nodes", Back: r.scope.url("nodes")}}
-	return r.enroll(p, make([]Node, 1), func(all []*candidate) (string, error) {
-		o, err := r.withParticulars(setup{}.with(choices), particulars)
+		Form: &form{Sections: []*section{head, options, particulars}, Button: "Add Nodes", Back: r.scope.url("nodes")}}
+	oneEmptyRow := make([]Node, 1)
+	return r.enroll(p, oneEmptyRow, func(all []*candidate) (string, error) {
+		o, err := r.withParticulars(setup{}.with(options), particulars)
 		if err != nil {
 			return "", err
 		}
-		if err := belongTo("", all); err != nil {
+		const noCluster = ""
+		if err := belongTo(noCluster, all); err != nil {
 			return "", err
 		}
 		hasParticulars := o.Guest != "" || len(o.AltNames) > 0 || len(o.FenceOptions) > 0
 		if len(all) > 1 && hasParticulars {
-			return "", errors.New("a guest name, addresses on further links and fence options are for one node; add one at a time")
+			return "", errors.New("a guest name, addresses on further links and fence options " +
+				"are for one node; add one at a time")
 		}
 		for _, n := range all {
 			// luci stores nodes by name, so the new machine would replace the address of the real member.
@@ -75,7 +82,7 @@ func (r memberPages) deleteNodes() error {
 			return err
 		}
 		return r.deleteCluster(names)
-	case r.scope.state.status.Member:
+	case r.scope.state.status.Member: // The cluster is running.
 		return r.removeNodes(names)
 	}
 	return r.removeStopped(names)
@@ -122,7 +129,7 @@ func (r memberPages) removeNodes(names []string) error {
 			Node: name, Force: force, Reason: "luci: Remove node " + name,
 		})
 	}
-	by := peers[i]
+	by := peers[i] // This member carries out the removals.
 	finish := func(out lifecycle.Retirement) {
 		if slices.Contains(names, out.Node) {
 			r.finishRemoval(out.Node, by, out)

@@ -40,6 +40,7 @@ func (r servicePages) newServiceForm() *serviceForm {
 			topicSection(service.TopicPreflight, "", procedureFields()...),
 		},
 	}}
+	// Two of the fields from service.Options need more explanation in a form than on the command line.
 	f.get("clone").Default = "all, or a number"
 	other := f.get("resource")
 	other.Kind, other.Default = multiline, "apache,server_root=/etc/apache2"
@@ -116,7 +117,7 @@ func (r servicePages) sharedFields() (all []field) {
 // domainFields has the menu of the failover domains, if the cluster has any.
 func (r servicePages) domainFields() []field {
 	menu := domainMenu(r.scope.state.conf.Doc.Root)
-	if len(menu) == 1 {
+	if len(menu) == 1 { // It has only the entry "None".
 		return nil
 	}
 	return []field{{Name: resource.AttrDomain, Label: "Failover Domain", Options: menu,
@@ -166,7 +167,7 @@ func optionOf(x *field) (name string, values []string) {
 	case !x.on():
 		return "", nil
 	case isShared:
-		return "resource", []string{strings.Replace(shared, ":", ",ref=", 1)}
+		return "resource", []string{strings.Replace(shared, ":", ",ref=", 1)} // TYPE:NAME becomes TYPE,ref=NAME.
 	case x.Name == resource.AttrDomain:
 		return "", []string{x.Name + "=" + x.Value}
 	case x.Name == "attributes":
@@ -178,13 +179,14 @@ func optionOf(x *field) (name string, values []string) {
 	case x.Kind == multiline:
 		isBlank := func(line string) bool { return strings.TrimSpace(line) == "" }
 		return x.Name, slices.DeleteFunc(strings.Split(x.Value, "\n"), isBlank)
-	case options[i].Words:
+	case options[i].Words: // The option may be repeated, and its values have no spaces.
 		return x.Name, strings.Fields(strings.ReplaceAll(x.Value, ", ", " "))
 	}
 	return x.Name, []string{x.Value}
 }
 
-// check is field.check. It uses the parser of the nodes, so that all mistakes are marked at once.
+// check returns what is wrong with a field, or "". It is called only for fields that the user has changed. It uses the
+// same parser as the nodes, so that all mistakes are marked at once.
 func (f *serviceForm) check(x *field) string {
 	err := service.CheckSettings(settingsOf(x))
 	switch {
@@ -217,7 +219,7 @@ func (f *serviceForm) addsPostgres() bool { return f.get("postgres").on() }
 
 // hasResource reports whether the service would have a resource. A clone to promote counts as one, as does a database.
 func (f *serviceForm) hasResource() bool {
-	const resourcesSection = 1
+	const resourcesSection = 1 // the index of service.TopicResources in the sections of newServiceForm
 	return slices.ContainsFunc(f.Sections[resourcesSection].Fields, func(x field) bool { return x.on() }) ||
 		f.get("promote").on() || f.addsPostgres()
 }
@@ -248,9 +250,11 @@ func (f *serviceForm) mark(lines []string) {
 			rest = append(rest, line)
 			continue
 		}
-		x.Error, x.Advanced = strings.TrimSpace(x.Error+" "+line), false
+		x.Error = strings.TrimSpace(x.Error + " " + line)
+		x.Advanced = false // A field with an error must not be folded away.
 	}
-	if len(rest) < len(lines) {
+	markedAField := len(rest) < len(lines)
+	if markedAField {
 		rest = append(rest, correctFields)
 	}
 	f.Error = strings.Join(rest, "\n")
@@ -302,6 +306,7 @@ func (r servicePages) additionOrder(p *page, f *serviceForm, in service.Edit) or
 		done: func(out service.Result) { p.Notices = r.additionNotices(out, in.Check) },
 		answer: func(err error) error {
 			if err != nil {
+				// reject sets the status and the outcome for the audit log. mark then replaces the form's message.
 				r.reject(p.Form, errors.New(r.scope.c.forAllUsers(err.Error())))
 				f.mark(strings.Split(r.scope.redact(strings.TrimSpace(err.Error())), "\n"))
 				r.noteLeftover(p, f)
@@ -354,7 +359,7 @@ func (r servicePages) additionNotices(out service.Result, dryRun bool) (all []no
 			add(idle, capital(text))
 		}
 	}
-	if out.Offer != nil {
+	if out.Offer != nil { // The node offers to open ports that it has found blocked.
 		add(busy, "firewalld blocks its ports. To open them, edit "+status.Short(out.Offer.Service)+
 			", and fill in Ports to Open in firewalld.")
 	}

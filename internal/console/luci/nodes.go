@@ -1,4 +1,6 @@
-// This file has the pages of the tab Nodes, and the actions on a node.
+// This file has the pages of the tab Nodes, and the actions on a node. An action goes through press, which calls an
+// operation on a node in the background, and shows that node's questions as forms. A peer is a node that luci is
+// connected to, through the agent ricci. A member is a node that has joined the running cluster.
 
 package luci
 
@@ -34,27 +36,32 @@ type nodeVerb struct {
 }
 
 var nodeVerbs = []nodeVerb{
-	{"reboot", "Reboot", "", ""},
-	{"start", "Start", "", ""},
-	{"stop", "Stop", "", ""},
-	{"standby", "Standby", "The node keeps its vote, but its services move to other nodes.", "standby"},
-	{"standby-off", "End Standby", "", ""},
-	{"fence", "Fence", "The node is cut off immediately. Any unwritten data is lost.", "kill"},
-	{"confirm", "Confirm It Is Off", "The cluster takes your word for it, and immediately starts the node's " +
-		"services elsewhere. If the node is still running, two nodes write to the same disks, and that destroys the " +
-		"data. Power it off yourself first, and verify that it is off. A node that does not answer may still " +
-		"be running.", ""},
-	{"idle", "Confirm It Is Idle", "The cluster takes your word for it, and immediately starts the node's services " +
-		"elsewhere. If any part of a service is still running on the node, it runs twice and may destroy its data. " +
-		"Check the node first.", ""},
-	{"start-rgmanager", "Start rgmanager", "", ""},
-	{"start-fenced", "Join Fence Domain", "", ""},
-	{"restart-fenced", "Restart fenced", "Services keep running. If fenced does not come back, the other nodes " +
-		"fence this one.", ""},
-	{"restart-qdiskd", "Restart qdiskd", "The quorum disk does not vote on this node for a while. " +
-		"Unless all nodes are members, the cluster may lose quorum.", ""},
-	{"restart-daemons", "Restart Daemons", "The daemons restart one after the other, and services keep running. " +
-		"Do this on one node at a time.", ""},
+	{name: "reboot", label: "Reboot"},
+	{name: "start", label: "Start"},
+	{name: "stop", label: "Stop"},
+	{name: "standby", label: "Standby", event: "standby",
+		warning: "The node keeps its vote, but its services move to other nodes."},
+	{name: "standby-off", label: "End Standby"},
+	{name: "fence", label: "Fence", event: "kill",
+		warning: "The node is cut off immediately. Any unwritten data is lost."},
+	{name: "confirm", label: "Confirm It Is Off",
+		warning: "The cluster takes your word for it, and immediately starts the node's services elsewhere. " +
+			"If the node is still running, two nodes write to the same disks, and that destroys the data. " +
+			"Power it off yourself first, and verify that it is off. " +
+			"A node that does not answer may still be running."},
+	{name: "idle", label: "Confirm It Is Idle",
+		warning: "The cluster takes your word for it, and immediately starts the node's services elsewhere. " +
+			"If any part of a service is still running on the node, it runs twice and may destroy its data. " +
+			"Check the node first."},
+	{name: "start-rgmanager", label: "Start rgmanager"},
+	{name: "start-fenced", label: "Join Fence Domain"},
+	{name: "restart-fenced", label: "Restart fenced",
+		warning: "Services keep running. If fenced does not come back, the other nodes fence this one."},
+	{name: "restart-qdiskd", label: "Restart qdiskd",
+		warning: "The quorum disk does not vote on this node for a while. " +
+			"Unless all nodes are members, the cluster may lose quorum."},
+	{name: "restart-daemons", label: "Restart Daemons",
+		warning: "The daemons restart one after the other, and services keep running. Do this on one node at a time."},
 }
 
 // destroysData reports whether a mistake with this verb can destroy data. The user then has to type the names.
@@ -121,7 +128,9 @@ func (r nodePages) warningPage(v nodeVerb, names []string, signs []notice) *page
 		Title: v.label + ": " + list(names), Tab: "nodes",
 		Form: &form{Intro: v.warning, Button: v.label, Back: r.scope.back("nodes")},
 	}
-	if v.destroysData() && v.event == "" { // The cluster relies on the user's word, so show the warning in red.
+	takesUsersWord := v.destroysData() && v.event == "" // These are "confirm" and "idle", but not "fence".
+	if takesUsersWord {
+		// Show the warning in red.
 		p.Notices, p.Form.Intro = append(signs, notice{bad, v.warning}), ""
 	}
 	isOneMember := len(names) == 1 && r.scope.state.member(names[0])
@@ -174,7 +183,8 @@ func (r nodePages) startOrStop(v nodeVerb, names []string) error {
 	each := func(n string) lifecycle.NodeRequest {
 		return lifecycle.NodeRequest{Node: n, Force: r.FormValue("force") != ""}
 	}
-	switch state := r.scope.state; {
+	state := r.scope.state
+	switch {
 	// Do not wait until a node has joined: it may be waiting for the next node of this list. The pages show what it is
 	// waiting for.
 	case v.name == "start":
@@ -187,7 +197,8 @@ func (r nodePages) startOrStop(v nodeVerb, names []string) error {
 		// The user has already typed the names. Without askedField, the node's own question is answered with yes.
 		r.PostForm.Del(askedField)
 		return pressOnNodes(r.scope, lifecycle.FenceNode, v, "fencing", names, each)
-	case len(names) == len(state.conf.Nodes) && state.status.Member: // To stop all nodes is to stop the cluster.
+	// Only "stop" is left. To stop all nodes of a running cluster is to stop the cluster.
+	case len(names) == len(state.conf.Nodes) && state.status.Member:
 		return press(r.scope, lifecycle.Stop, order[lifecycle.Result]{
 			title: v.label + ": " + strings.Join(names, ", "), doing: "stopping", button: v.label, tab: "nodes",
 		}, lifecycle.ClusterRequest{})
@@ -197,18 +208,19 @@ func (r nodePages) startOrStop(v nodeVerb, names []string) error {
 
 func repairOf(node string) maintenance.Repair { return maintenance.Repair{Node: node} }
 
-// pressOnNodes is press with an input for each of some nodes.
+// pressOnNodes calls op once for each of names, with the input for that node. doing is what the task shows before the
+// name, such as "stopping".
 func pressOnNodes[In, Out any](
 	r *clusterScope, op rpc.Operation[In, Out], v nodeVerb, doing string, names []string, input func(node string) In,
 ) error {
 	var inputs []In
-	how := &again{Path: "node-action", Query: []string{"do", v.name}}
+	retry := &again{Path: "node-action", Query: []string{"do", v.name}}
 	for _, name := range names {
 		inputs = append(inputs, input(name))
-		how.Query = append(how.Query, "name", name)
+		retry.Query = append(retry.Query, "name", name)
 	}
 	return press(r, op, order[Out]{
-		title: v.label + ": " + strings.Join(names, ", "), doing: doing, button: v.label, tab: "nodes", again: how,
+		title: v.label + ": " + strings.Join(names, ", "), doing: doing, button: v.label, tab: "nodes", again: retry,
 		onTarget: slices.Contains([]string{"start", "stop", "reboot"}, v.name),
 	}, inputs...)
 }
@@ -217,13 +229,13 @@ func pressOnNodes[In, Out any](
 // cluster is running there. If only its ricci answers, it returns a warning: the node may have been switched off as
 // the user says, and have booted again since.
 func (r nodePages) signsOfLife(names []string) (warnings []notice, err error) {
-	const limit = 3 * time.Second // ours; a node that is off must not hold up its confirmation for long
+	const limit = 3 * time.Second // Our choice: a node that is off must not hold up its confirmation for long.
 	ctx, cancel := context.WithTimeout(r.Context(), limit)
 	defer cancel()
 	alive := make([]bool, len(names))
 	err = errors.Join(parallel.Run(len(names), func(i int) error {
 		name, p := names[i], r.scope.state.peer(names[i])
-		if p == nil || r.scope.state.member(name) { // The node refuses a member in its own words.
+		if p == nil || r.scope.state.member(name) { // For a member, the operation itself refuses, and says why.
 			return nil
 		}
 		_, _, greetErr := p.client.Greet(ctx)
@@ -274,7 +286,7 @@ func (r nodePages) nodesPage() error {
 	for _, g := range sites {
 		add(g.Nodes, cell{Text: g.Title})
 	}
-	if sites == nil {
+	if sites == nil { // The cluster has only one site.
 		add(r.scope.state.conf.Nodes)
 	} else {
 		table.Head = append(table.Head, "Location")
@@ -296,7 +308,7 @@ func (r nodePages) nodePage() error {
 	} else if r.scope.state.member(name) {
 		verbs = []string{"stop", "standby"}
 	}
-	if r.scope.state.unfenced(name) {
+	if r.scope.state.unfenced(name) { // It has failed, and is not known to be off.
 		verbs = append(verbs, "confirm")
 	}
 	services := &card{Title: "Services", Half: true, Head: []string{"Name", "Status"}}
@@ -343,13 +355,13 @@ func (r nodePages) propertiesCard(node *xmldoc.Element) *card {
 	return c
 }
 
-// todaysNames says what runs in the place of an init script of RHEL 6, whose name ricci reports.
-var todaysNames = []option{{"cman", "haobox-cluster.target"}, {"clvmd", "lvmlockd"}}
+// daemonLabels translates the names that ricci reports, which are those of RHEL 6's init scripts, into what runs now.
+var daemonLabels = []option{{"cman", "haobox-cluster.target"}, {"clvmd", "lvmlockd"}}
 
 func (r nodePages) daemonsCard(name string) *card {
 	c, p := &card{Title: "Cluster Daemons", Half: true}, r.scope.state.peer(name)
 	daemons, err := ask(r, p, (*client.Client).Daemons)
-	if p == nil {
+	if p == nil { // ask has failed too, but with an error about the whole cluster.
 		err = errNotConnected
 	}
 	if err != nil {
@@ -362,7 +374,7 @@ func (r nodePages) daemonsCard(name string) *card {
 		if d.Running {
 			state = cell{Level: good, Text: "Running"}
 		}
-		c.add(cell{Text: cmp.Or(labelOf(todaysNames, d.Name), d.Name)}, state)
+		c.add(cell{Text: cmp.Or(labelOf(daemonLabels, d.Name), d.Name)}, state)
 	}
 	return c
 }
@@ -380,7 +392,7 @@ func (r nodePages) nodeDialog(_, node *xmldoc.Element) (*dialog, error) {
 	d := newDialog("Properties of "+nameOf(node), func(e *editor) string {
 		e.update(s, delay)
 		if s.get("votes").changed() {
-			e.fitVotes()
+			e.fitVotes() // The vote settings in <cman> depend on the votes of the nodes.
 		}
 		return "Change " + describe(node)
 	}, s, delay)

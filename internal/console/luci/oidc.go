@@ -5,6 +5,8 @@
 //  3. redeemCode exchanges the code for an ID token, checks it, and finds the user by issuer and subject.
 //  4. If there is a refresh token, luci keeps asking whether the account is valid. If not, the login ends when the ID
 //     token expires.
+//
+// A stranger is a client that has not logged in.
 
 package luci
 
@@ -53,7 +55,7 @@ const (
 	flowCookie   = cookieName + "-oidc"
 )
 
-// These limits of OpenID Connect are ours.
+// These limits for OpenID Connect are our choice.
 const (
 	// flowLimit is the time that a person has at the provider.
 	flowLimit = 10 * time.Minute
@@ -64,7 +66,7 @@ const (
 	providerPause = 10 * time.Second
 	// maxExchanges bounds the requests to the provider that strangers can cause at a time.
 	maxExchanges = 4
-	// maxNext keeps the cookie below the 4,096 bytes that browsers store (RFC 6265).
+	// maxNext bounds flow.Next. It keeps the cookie below the 4,096 bytes that browsers store (RFC 6265).
 	maxNext = 400
 )
 
@@ -106,7 +108,8 @@ func (g httpsOnly) RoundTrip(req *http.Request) (*http.Response, error) {
 	return res, err
 }
 
-// provider asks at the first need, so a provider that is down does not keep luci from starting.
+// provider returns the result of the discovery. That runs at the first login, so a provider that is down does not keep
+// luci from starting. A failure is remembered for providerPause.
 func (s *accountStore) provider() (*provider, error) {
 	rp, o := &s.relying, s.OIDC
 	rp.discovering.Lock()
@@ -123,10 +126,12 @@ func (s *accountStore) provider() (*provider, error) {
 	}
 	rp.discoveryErr, rp.triedAt = err, s.now()
 	if err == nil {
-		rp.found = &provider{found, o, client,
-			&oauth2.Config{ClientID: o.ClientID, ClientSecret: o.Secret, Endpoint: found.Endpoint(),
+		rp.found = &provider{
+			Provider: found, options: o, client: client,
+			config: &oauth2.Config{ClientID: o.ClientID, ClientSecret: o.Secret, Endpoint: found.Endpoint(),
 				RedirectURL: o.RedirectURL, Scopes: append([]string{oidc.ScopeOpenID}, o.Scopes...)},
-			found.Verifier(&oidc.Config{ClientID: o.ClientID, Now: s.now})}
+			verifier: found.Verifier(&oidc.Config{ClientID: o.ClientID, Now: s.now}),
+		}
 	}
 	return rp.found, err
 }
@@ -136,7 +141,7 @@ type flow struct {
 	State    string    `json:"state"`
 	Nonce    string    `json:"nonce"`
 	Verifier string    `json:"verifier"`
-	Next     string    `json:"next"`
+	Next     string    `json:"next"` // the page to open after the login
 	Began    time.Time `json:"began"`
 }
 
@@ -145,8 +150,9 @@ func (r signIn) setFlow(value string, maxAge int) {
 	r.setCookie(flowCookie, value, maxAge, http.SameSiteLaxMode)
 }
 
-// oidcLink begins a login. It has the host of the way back, which must get the cookie.
-// It is a link, because the policy of the pages lets no form lead to another site.
+// oidcLink returns the address that begins a login, or "" without a provider. It has the host of RedirectURL, because
+// the cookie must be set for the host to which the browser returns. It is a link and not a form, because the pages'
+// Content-Security-Policy lets no form lead to another site.
 func (s *accountStore) oidcLink(next string) string {
 	if s.OIDC == nil {
 		return ""
@@ -164,7 +170,10 @@ func (r signIn) beginOIDC() error {
 	if r.s.OIDC == nil {
 		return r.showLogin(loginView{Error: sentence(errNoOIDC)})
 	}
-	f := flow{rand.Text(), rand.Text(), oauth2.GenerateVerifier(), localPath(r.FormValue("next")), r.s.now()}
+	f := flow{
+		State: rand.Text(), Nonce: rand.Text(), Verifier: oauth2.GenerateVerifier(),
+		Next: localPath(r.FormValue("next")), Began: r.s.now(),
+	}
 	if len(f.Next) > maxNext {
 		f.Next = "/"
 	}
@@ -176,7 +185,8 @@ func (r signIn) beginOIDC() error {
 	return r.redirect(p.config.AuthCodeURL(f.State, oidc.Nonce(f.Nonce), oauth2.S256ChallengeOption(f.Verifier)))
 }
 
-// refuseOIDC shows the login page. Strangers get here at will, so few of them reach the log, and none the audit log.
+// refuseOIDC shows the login page. Anybody can cause a refusal, so luci logs at most one in each
+// providerPause, and writes none to the audit log.
 func (r signIn) refuseOIDC(f flow, why error) error {
 	shown := errProvider
 	// Show the reason only if it is one of luci's own refusals. Any other error leaves shown as it is.
@@ -196,7 +206,7 @@ func (r signIn) refuseOIDC(f flow, why error) error {
 
 func (r signIn) finishOIDC() error {
 	if r.s.OIDC == nil {
-		return r.beginOIDC()
+		return r.beginOIDC() // It shows errNoOIDC.
 	}
 	var f flow
 	if c, err := r.Cookie(flowCookie); err == nil {
@@ -344,16 +354,19 @@ func (p *provider) describe(
 		}
 	}
 	groups := all.get(p.options.GroupsClaim)
+	// An e-mail address may serve as a group, but an unverified one could be anybody's.
 	if p.options.GroupsClaim == "email" && all["email_verified"] != true {
 		groups = nil
 	}
 	slices.Sort(groups)
-	return cmp.Or(all.get(p.options.NameClaim)...), Account{Open: true, Groups: slices.Compact(groups)}, nil
+	name := cmp.Or(all.get(p.options.NameClaim)...) // If the claim is a list, this is its first name.
+	return name, Account{Open: true, Groups: slices.Compact(groups)}, nil
 }
 
 type claims map[string]any
 
-// get returns a claim that is a text or a list of texts.
+// get returns a claim that is a text or a list of texts. It returns nil for a missing claim, but not for an empty
+// list. If no claim has the whole name, a dot in it leads into a nested object.
 func (c claims) get(name string) (texts []string) {
 	switch value := c[name].(type) {
 	case string:
@@ -374,7 +387,9 @@ func (c claims) get(name string) (texts []string) {
 	return texts
 }
 
-// renewal returns a function that asks with a refresh token whether the provider still knows a person.
+// renewal returns a function that asks with a refresh token whether the provider still knows a person. If it does
+// not, the function returns a zero Account, which is not Open and so ends the login. An error means that it could not
+// find out.
 func (p *provider) renewal(subject, refresh string) func(context.Context) (Account, error) {
 	var mu sync.Mutex // A refresh token may be good only once.
 	return func(ctx context.Context) (Account, error) {
@@ -418,13 +433,13 @@ func (s *accountStore) subjectsUser(subject, name string) (*user, error) {
 		if !strings.HasPrefix(other, oidcUser) {
 			continue
 		}
-		// A damaged record may hold this person's lock.
+		// A damaged record fails the login: it may be this person's, and may say that the user is locked.
 		if u, err := s.user(other); err != nil || u.Subject == subject {
 			return u, err
 		}
 	}
 	name = oidcUser + strings.Map(func(r rune) rune {
-		if checkName("user", "x"+string(r)) != nil {
+		if checkName("user", "x"+string(r)) != nil { // The "x" avoids the stricter rule for a first character.
 			return '_'
 		}
 		return r
@@ -432,5 +447,6 @@ func (s *accountStore) subjectsUser(subject, name string) (*user, error) {
 	if slices.Contains(taken, name) {
 		name += fmt.Sprintf("-%.8x", sha256.Sum256([]byte(subject)))
 	}
+	// A Member was not added by an administrator, and gets in only with a permission, such as that of a group.
 	return &user{Name: name, Subject: subject, Member: true}, nil
 }

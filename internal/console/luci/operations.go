@@ -10,11 +10,13 @@ import "github.com/haobox/haobox/internal/console/webapi"
 // download returns a file. The arguments are the ID, the address, the summary, the handler if any, and the routes.
 func operations() []operation {
 	const (
-		get, post      = "GET /clusters/{cluster}", "POST /clusters/{cluster}"
+		// These begin the addresses of a cluster in the API.
+		get, post = "GET /clusters/{cluster}", "POST /clusters/{cluster}"
+		// These begin the routes of a cluster's pages. A route without a method both shows a form and takes it.
+		formRoute           = "/cluster/{cluster}/"
+		getRoute, postRoute = "GET " + formRoute, "POST " + formRoute
+		// These are the values for the argument of changePermissions.
 		give, takeAway = true, false
-		// These begin the patterns of routes.
-		c           = "/cluster/{cluster}/"
-		shown, sent = "GET " + c, "POST " + c
 	)
 	return []operation{
 		typed("getAbout", "GET /about", "Get luci's release, and the token of this request.",
@@ -48,24 +50,27 @@ func operations() []operation {
 			clusterAnswers.listClusters, "GET /{$}", "GET /cluster/{$}"),
 		action[webapi.NewCluster]("createCluster", "POST /clusters", "Create a cluster.", "/create"),
 		action[webapi.Hosts]("importCluster", "POST /import", "Add an existing cluster.", "/import"),
-		action[webapi.Confirmation]("removeCluster", post+"/remove", "Remove the cluster from luci.", sent+"remove"),
+		action[webapi.Confirmation]("removeCluster", post+"/remove", "Remove the cluster from luci.",
+			postRoute+"remove"),
 
 		typed("listTasks", get+"/tasks", "List the running and failed tasks.",
-			clusterAnswers.listTasks, shown+"{$}"),
-		action[webapi.TaskID]("dismissTask", post+"/tasks/dismiss", "Dismiss a task that has failed.", sent+"dismiss"),
+			clusterAnswers.listTasks, getRoute+"{$}"),
+		action[webapi.TaskID]("dismissTask", post+"/tasks/dismiss", "Dismiss a task that has failed.",
+			postRoute+"dismiss"),
 
 		typed("listContacts", get+"/nodes", "List the nodes that luci talks to.",
-			clusterAnswers.listContacts, shown+"nodes"),
+			clusterAnswers.listContacts, getRoute+"nodes"),
 		typed("listDaemons", get+"/nodes/{name}/daemons", "List the daemons of a node.",
-			clusterAnswers.listDaemons, shown+"nodes/{name}"),
-		action[webapi.SetupRetry]("retrySetup", post+"/setup", "Retry the failed setups.", c+"setup"),
+			clusterAnswers.listDaemons, getRoute+"nodes/{name}"),
+		action[webapi.SetupRetry]("retrySetup", post+"/setup", "Retry the failed setups.", formRoute+"setup"),
 		action[webapi.Confirmation]("giveUp", post+"/give-up", "Undo a cluster whose creation has failed.",
-			sent+"give-up"),
-		action[webapi.NewNodes]("addNodes", post+"/nodes", "Add nodes to the cluster.", c+"add-nodes"),
+			postRoute+"give-up"),
+		action[webapi.NewNodes]("addNodes", post+"/nodes", "Add nodes to the cluster.",
+			formRoute+"add-nodes"),
 		action[webapi.Hosts]("connectNodes", post+"/nodes/connect", "Let luci talk to nodes of the cluster.",
-			c+"connect"),
+			formRoute+"connect"),
 
 		download[none]("getConfigWithPasswords", get+"/cluster-with-passwords.conf",
-			"Get cluster.conf as it is. The audit log notes that.", shown+"cluster-with-passwords.conf"),
+			"Get cluster.conf as it is. The audit log notes that.", getRoute+"cluster-with-passwords.conf"),
 	}
 }

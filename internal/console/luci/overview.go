@@ -1,5 +1,8 @@
 // This file has the list of clusters, and the overview of one cluster. The overview answers what-if questions, such
 // as "what if node n1 fails?": rgmanager plans what it would do, and nothing is changed.
+//
+// A snapshot is what luci knows of a cluster at one moment. Its contact is the node whose view it shows, or nil if no
+// node answers. A level is the colour of a badge: good, busy, bad, unknown or idle.
 
 package luci
 
@@ -85,9 +88,12 @@ func (r overviewPages) homePage() error {
 	var tiles []tile
 	if len(all) > 0 {
 		p.Lead = "The worst come first."
-		tiles = []tile{{"Clusters healthy", fraction(healthy, len(all)), "", all[0].Level},
-			{"Nodes joined", fraction(joined, nodes), "", goodIf(joined == nodes, bad)},
-			{"Services running", fraction(running, services), "", goodIf(running == services, busy)}}
+		worst := all[0]
+		tiles = []tile{
+			{Label: "Clusters healthy", Value: fraction(healthy, len(all)), Level: worst.Level},
+			{Label: "Nodes joined", Value: fraction(joined, nodes), Level: goodIf(joined == nodes, bad)},
+			{Label: "Services running", Value: fraction(running, services), Level: goodIf(running == services, busy)},
+		}
 	}
 	p.Data = map[string]any{"Tiles": tiles, "Clusters": shown}
 	return r.show(p)
@@ -115,7 +121,7 @@ func (s *snapshot) tiles() []tile {
 	if slices.ContainsFunc(s.status.Services, func(v statuspage.ServiceRow) bool { return levelOf(v.Level) == bad }) {
 		services.Level = bad
 	}
-	if !s.status.Complete {
+	if !s.status.Complete { // The status lacks the answer of rgmanager.
 		services.Value, services.Level = "Unknown", unknown
 	}
 	return []tile{quorum, nodes, services, s.fencingTile()}
@@ -158,6 +164,8 @@ func (r overviewPages) untriedCards() []*card {
 	return []*card{c}
 }
 
+// fencingTile shows the most urgent of these: a failed node that is not fenced yet, fencing that is broken, or else
+// the number of nodes whose fencing was seen to work.
 func (s *snapshot) fencingTile() tile {
 	proven := 0
 	for _, n := range s.conf.Nodes {
@@ -171,11 +179,11 @@ func (s *snapshot) fencingTile() tile {
 	if n := s.countProblems(statuspage.KindFencingBroken); n > 0 {
 		return tile{"Fencing", "Failed", "for " + phrase.Count(n, "node"), bad}
 	}
-	level := goodIf(proven == len(s.Nodes), busy)
+	l := goodIf(proven == len(s.Nodes), busy)
 	if s.countProblems(statuspage.KindFencingMissing) > 0 {
-		level = bad
+		l = bad
 	}
-	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", level}
+	return tile{"Fencing", fraction(proven, len(s.Nodes)), "nodes have proven fencing", l}
 }
 
 func (r overviewPages) overviewPage() error {
@@ -231,7 +239,7 @@ func (r overviewPages) whatIfCard() (*card, map[string]plannedMove) {
 	}
 	c, moves := r.buttons.planCard("What if "+title+"?", strings.Join(strings.Fields(verb+" "+service+" "+node), " "))
 	if service != "" {
-		node = ""
+		node = "" // The related questions about a service do not keep the target of this one.
 	}
 	for _, o := range others {
 		if o.Value != verb {
@@ -249,18 +257,19 @@ func (r overviewPages) whatIfCard() (*card, map[string]plannedMove) {
 
 // planNotices says whether the cluster would survive an event about nodes, and what data it could lose.
 func (s *snapshot) planNotices(plan api.Plan) (out []notice) {
-	a := plan.Promise
-	if a == nil {
+	answer := plan.Promise
+	if answer == nil { // The event is not about nodes.
 		return nil
 	}
-	out = []notice{{goodIf(a.Survives, bad), s.conf.Redactor().Text(strings.Join(plan.Verdict(), " "))}}
-	if a.Caution != "" {
-		out = append(out, notice{busy, "Warning: " + a.Caution + "."})
+	out = []notice{{goodIf(answer.Survives, bad), s.conf.Redactor().Text(strings.Join(plan.Verdict(), " "))}}
+	if answer.Caution != "" {
+		out = append(out, notice{busy, "Warning: " + answer.Caution + "."})
 	}
 	for _, v := range s.status.Services {
-		lost := a.Event.Kind != whatif.Leave && v.Node != "" && !slices.Contains(a.Survivors, v.Node)
+		// A node that leaves stops its services cleanly, so only a failure can lose data.
+		ownerFails := answer.Event.Kind != whatif.Leave && v.Node != "" && !slices.Contains(answer.Survivors, v.Node)
 		mayLoseData := v.Failover != nil && !v.Failover.Lossless
-		if lost && mayLoseData {
+		if ownerFails && mayLoseData {
 			out = append(out, notice{busy, s.conf.Redactor().Text(v.Name + ": " + v.Failover.Text + ".")})
 		}
 	}
@@ -316,7 +325,7 @@ func (r buttonMaker) planCard(title, event string) (*card, map[string]plannedMov
 	for _, m := range movesOf(plan) {
 		to := cell{Text: m.To}
 		moves[m.Service] = m
-		if m.To == "" && groupOf(r.scope.state.conf, m.Service) != m.Service {
+		if m.To == "" && groupOf(r.scope.state.conf, m.Service) != m.Service { // It is an instance of a clone.
 			to = cell{Level: idle, Text: "Stops", Note: "an instance never moves"}
 		} else if m.To == "" {
 			to = cell{Level: bad, Text: "Nowhere", Note: m.State}
@@ -324,8 +333,9 @@ func (r buttonMaker) planCard(title, event string) (*card, map[string]plannedMov
 		c.add(cell{Text: m.Service}, cell{Text: m.From}, to, cell{Text: r.scope.redact(m.Why)})
 	}
 	if len(c.Rows) > most {
+		const toColumn = 2 // Sort by it, so that the services that would run nowhere are kept.
 		slices.SortStableFunc(c.Rows, func(a, b []cell) int {
-			return cmp.Compare(b[2].Level.urgency(), a[2].Level.urgency())
+			return cmp.Compare(b[toColumn].Level.urgency(), a[toColumn].Level.urgency())
 		})
 		c.Help = fmt.Sprintf("%s The table explains %s moves.", c.Help, fraction(most, len(c.Rows)))
 		c.Rows = c.Rows[:most]

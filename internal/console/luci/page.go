@@ -32,6 +32,7 @@ import (
 //go:embed templates assets/*.js assets/*.css assets/*.svg
 var embedded embed.FS
 
+// serveAssets serves the embedded scripts, styles and images. Each is compressed once, at the start.
 func serveAssets(mux *http.ServeMux) {
 	for _, file := range must(embedded.ReadDir("assets")) {
 		plain := must(embedded.ReadFile("assets/" + file.Name()))
@@ -88,7 +89,8 @@ type notice struct {
 // "current".
 type button struct {
 	Label, Href, Post, Of, Style string
-	// command has the arguments with which haobox does the same, if the remedy of a problem may name them.
+	// command has the arguments with which haobox does the same, or is "". Where the advice for a problem names that
+	// command, the page names this button instead.
 	command string
 }
 
@@ -175,6 +177,7 @@ type page struct {
 	Range string
 	Pager []button
 
+	// template names the page's own template, if it has one, and Data is the input for it.
 	template string
 	Data     any
 }
@@ -182,17 +185,22 @@ type page struct {
 // frame is a page with what surrounds it.
 type frame struct {
 	*page
+	// Body is the output of the page's own template.
 	Body               template.HTML
 	Nonce, Path, Query string
 	User               *user
 	Admin              bool
-	Flash              []notice
-	Events             string
-	Clusters           []*snapshot
-	Cluster            *summary
-	Tabs               []button
-	Tasks              []shownTask
-	Pending            string
+	// Flash has the notices that earlier requests have left for this page.
+	Flash []notice
+	// Events is the address of the stream that tells a live page about changes.
+	Events string
+	// Clusters are those in the side bar, and Cluster is the one that the page is about, or nil.
+	Clusters []*snapshot
+	Cluster  *summary
+	Tabs     []button
+	Tasks    []shownTask
+	// Pending counts the user's changes that wait for a review, as in "2 changes". With "", there is no link to it.
+	Pending string
 }
 
 // maxSidebar is the number of clusters in the side bar.
@@ -211,7 +219,7 @@ func (r *request) frame(p *page) *frame {
 	f.Admin = r.may(access.Administer)
 	all := r.visibleClusters()
 	f.Clusters = all[:min(len(all), maxSidebar)]
-	// The links stay in their places when a cluster gets worse.
+	// These are the worst clusters. Sort them by name, so that a link keeps its place when its cluster gets worse.
 	slices.SortFunc(f.Clusters, func(a, b *snapshot) int { return cmp.Compare(a.Name, b.Name) })
 	if !r.isBackground() {
 		r.s.mu.Lock()
@@ -275,7 +283,7 @@ func (r *request) notify(l level, format string, args ...any) {
 	}
 }
 
-// address adds a query, given as names and values in turn.
+// address adds a query, given as names and values in turn. It leaves out the parameters whose value is "".
 func address(path string, query ...string) string {
 	values := url.Values{}
 	for i := 0; i < len(query); i += 2 {
@@ -353,7 +361,8 @@ func sentence(err error) string {
 	text := strings.TrimSuffix(config.WithoutPasswords(err.Error()), ".") + "."
 	word, _, _ := strings.Cut(text, " ")
 	isKnownName := slices.Contains([]string{"luci", "ricci", root}, word)
-	if isKnownName || strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") != "" {
+	isPlainWord := strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") == ""
+	if isKnownName || !isPlainWord {
 		return text
 	}
 	return capital(text)
@@ -383,8 +392,9 @@ func yesNo(yes bool) cell {
 func timestamp(t time.Time) string { return t.Local().Format("2006-01-02 15:04:05 MST") }
 
 func (r *request) ago(t time.Time) string {
-	switch d := r.s.now().Sub(t); {
-	case t.Unix() <= 0:
+	d := r.s.now().Sub(t)
+	switch {
+	case t.Unix() <= 0: // The time is not set.
 		return ""
 	case d < time.Minute:
 		return "just now"
@@ -409,5 +419,6 @@ func (r *clusterScope) values(e *xmldoc.Element) string {
 	return strings.Join(out, ", ")
 }
 
-// redact takes the cluster's secrets out of a text from its nodes. A search must come after it.
+// redact takes the cluster's secrets out of a text from its nodes. A search must use the result, or its matches would
+// reveal a secret.
 func (r *clusterScope) redact(text string) string { return r.state.conf.Redactor().Text(text) }

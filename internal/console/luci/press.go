@@ -6,6 +6,9 @@
 //     calls press again with the answer, and press continues with the input at which it had stopped.
 //
 // For a dangerous action, a click is not enough: the user must type a word, such as the name of the node.
+//
+// An input is one argument of the operation, for example one of the selected nodes. Its target is what it acts on. A
+// peer is a node that luci is connected to.
 
 package luci
 
@@ -33,7 +36,8 @@ type order[Out any] struct {
 	button, tab string
 	// on is the node that is to do it. If it is nil, luci chooses one.
 	on *peer
-	// onTarget prefers the node that each input names, which needs neither a key nor another member.
+	// onTarget sends each input to the node that it acts on, if luci can reach that node. The operation then needs
+	// neither the cluster's key nor another member.
 	onTarget bool
 	// again lets the user repeat a task that has failed. It may be nil.
 	again *again
@@ -82,6 +86,7 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	if t.Step < 0 || t.Step >= len(inputs) {
 		return errNotFound
 	}
+	// The audit log gets the switches that are set, such as "force". They are taken from the first input.
 	if err := r.record(switchesOf(inputs[0])...); err != nil {
 		return err
 	}
@@ -91,9 +96,9 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 	j, err := c.startJob(t, func(ctx context.Context, j *job) error {
 		for i := t.Step; i < len(inputs); i++ {
 			j.begin(i)
-			on := o.on
-			if p := c.snapshot().peer(targetOf(inputs[i])); o.onTarget && p.reachable() == nil {
-				on = p
+			on, target := o.on, c.snapshot().peer(targetOf(inputs[i]))
+			if o.onTarget && target.reachable() == nil { // For a nil peer, reachable returns an error.
+				on = target
 			}
 			out, err := op.Run(ctx, c.endpoint(rpc.Spec(op), on, inputs[i]), inputs[i],
 				rpc.Dialog{User: t.User, Answers: answers.Answers, Progress: j.progress, Ask: answers.ask})
@@ -117,8 +122,9 @@ func press[In, Out any](r *clusterScope, op rpc.Operation[In, Out], o order[Out]
 		r.leaveTurn()
 		r.s.await(r.Context(), j.ended, longWait-pageWait)
 	}
-	// A second try is patient, because the first may have ended with a question that came too late.
-	if !r.awaitJob(j, pageWait, o.patient || r.FormValue("again") != "") {
+	// A retry is patient, because the first try may have ended with a question that came too late.
+	isRetry := r.FormValue("again") != ""
+	if !r.awaitJob(j, pageWait, o.patient || isRetry) {
 		return r.leavePage(o.again, o.tab)
 	}
 	err = j.collect()
@@ -153,7 +159,8 @@ func (o order[Out]) questionPage(r *clusterScope) *page {
 	return p
 }
 
-// leavePage drops the failed task that the user has tried again, and returns to the page of the button.
+// leavePage returns to the page of the button. If the request is a retry, its parameter "again" has the ID of the task
+// that has failed, and leavePage drops that task.
 func (r *clusterScope) leavePage(how *again, tab string) error {
 	for _, old := range r.state.tasks {
 		if old.ID != r.FormValue("again") || old.Error == "" {
@@ -204,7 +211,7 @@ func (r *clusterScope) awaitJob(j *job, limit time.Duration, patient bool) bool 
 	}
 }
 
-// leaveJob ends a request before its job.
+// leaveJob lets a job go on without its request. The job then writes its own result to the audit log.
 func (r *clusterScope) leaveJob(j *job) {
 	if r.api != nil {
 		r.api.running = append(r.api.running, j.id)

@@ -1,6 +1,9 @@
+// This file has the page Quorum Device, and its button that removes the device.
+
 package luci
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
@@ -37,8 +40,8 @@ func (r configPages) quorumDevicePage() error {
 	} else {
 		c.Head = []string{"Member", "Status"}
 	}
-	if s.Fault != "" {
-		c.Notices = []notice{{bad, r.scope.redact(sentence(refusal(s.Fault)))}}
+	if s.Fault != "" { // After an error, s is empty, so this and the loops below add nothing.
+		c.Notices = []notice{{bad, r.scope.redact(sentence(errors.New(s.Fault)))}}
 	}
 	for _, name := range s.NotVoting {
 		c.add(r.scope.link("nodes", name), cell{Level: bad, Text: "Does not have its vote"})
@@ -50,6 +53,7 @@ func (r configPages) quorumDevicePage() error {
 	return r.show(p)
 }
 
+// removeQuorumDevice asks the user to confirm, and then has a node remove the device at once.
 func (r configPages) removeQuorumDevice() error {
 	const title = "Remove the quorum device"
 	if !r.confirmed(noWord) {

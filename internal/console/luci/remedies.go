@@ -1,6 +1,9 @@
 // This file gives each problem of a cluster its remedies: the buttons that help to fix it. A problem has a kind, and
 // an object, which is usually the name of a node or a service. luci chooses the buttons by the kind alone, so that a
 // hostile node cannot offer an action of its own.
+//
+// A remedy returns no buttons if it does not apply, or if the user may not use it. A button's command is the haobox
+// command that does the same. Where a problem's advice names that command, the page names the button instead.
 
 package luci
 
@@ -58,15 +61,9 @@ type remedy = func(remedyFinder) []button
 // remedyTable has the remedies of each kind of problem, the one that usually helps first. Where only work on a
 // machine helps, they lead to the page that says most about it.
 func remedyTable() map[api.ProblemKind]remedy {
+	// An entry is a method of remedyFinder, such as f.doctor, or is made by one of the following functions.
 	type f = remedyFinder
-	all := func(each ...remedy) remedy {
-		return func(x f) (out []button) {
-			for _, one := range each {
-				out = append(out, one(x)...)
-			}
-			return out
-		}
-	}
+	all := combineRemedies
 	page := func(label, path string) remedy { return func(x f) []button { return x.offer(label, path) } }
 	onNode := func(verb string) remedy { return func(x f) []button { return x.nodeRemedy(verb) } }
 	onService := func(label, verb string) remedy {
@@ -114,8 +111,8 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindConfigActivating: logs,
 		statuspage.KindConfigsDiffer:    all(f.activate, history),
 		statuspage.KindCorosyncDiffers:  all(form("Raise the Version", "general"), f.openNode),
-		statuspage.KindDiskUnreachable:  all(f.doctor),
-		statuspage.KindDiskErased:       all(f.doctor),
+		statuspage.KindDiskUnreachable:  f.doctor,
+		statuspage.KindDiskErased:       f.doctor,
 		statuspage.KindQdiskdNotInForce: all(onNode("restart-qdiskd"), f.doctor),
 		statuspage.KindIncompatible:     all(f.doctor, f.openNode),
 		statuspage.KindWrongMachine:     all(f.doctor, f.openNode),
@@ -182,8 +179,18 @@ func remedyTable() map[api.ProblemKind]remedy {
 	}
 }
 
+// combineRemedies returns a remedy that has the buttons of several, in their order.
+func combineRemedies(each ...remedy) remedy {
+	return func(x remedyFinder) (out []button) {
+		for _, one := range each {
+			out = append(out, one(x)...)
+		}
+		return out
+	}
+}
+
 // offer returns a button for an address of the cluster, or none if routes.go does not let the user go there. It is a
-// link unless the address only takes a POST.
+// link unless the address only takes a POST. query has names and values in turn.
 func (r buttonMaker) offer(label, path string, query ...string) []button {
 	for _, to := range routes() {
 		method, found := strings.CutSuffix(to.pattern, "/cluster/{cluster}/"+path)
@@ -267,7 +274,8 @@ func (x remedyFinder) moveElsewhere() (out []button) {
 	return out
 }
 
-// nodeRemedy leaves out what the node itself would have to do while it does not answer.
+// nodeRemedy returns the button that does a verb to the node with the problem. While the node does not answer luci,
+// only the verbs that other nodes carry out are offered.
 func (x remedyFinder) nodeRemedy(verb string) []button {
 	byOthers := slices.Contains([]string{"standby-off", "fence", "confirm", "idle"}, verb)
 	if x.scope.state.conf.Node(x.object) == nil {
@@ -325,7 +333,8 @@ func (x remedyFinder) endMaintenanceOrLock() []button {
 	return append(x.endMaintenance(), x.offer("Unlock", "unlock")...)
 }
 
-// confirmOff is offered only for a node that answers neither the cluster nor luci.
+// confirmOff lets the user vouch that a failed node is off. That destroys data if it is wrong, so it is offered only
+// for a node that answers neither the cluster nor luci.
 func (x remedyFinder) confirmOff() []button {
 	state := x.scope.state
 	p := state.peer(x.object)
@@ -342,7 +351,8 @@ func (x remedyFinder) confirmOff() []button {
 // startRGManager offers to start rgmanager. At the start of a cluster, rgmanager waits until the missing nodes are
 // fenced. Starting it would not help then, so the button leads to those nodes.
 func (x remedyFinder) startRGManager() []button {
-	if !x.scope.state.status.Complete && x.scope.state.countProblems(statuspage.KindNodeUnfenced) > 0 {
+	rgmanagerHasReported := x.scope.state.status.Complete
+	if !rgmanagerHasReported && x.scope.state.countProblems(statuspage.KindNodeUnfenced) > 0 {
 		return x.offer("See Who Must Be Fenced", "nodes")
 	}
 	return x.nodeRemedy("start-rgmanager")
@@ -393,6 +403,7 @@ func (x remedyFinder) addMissingFencing() []button {
 }
 
 // addFencing leads to the next form on the way to a node that can be fenced. It follows the user's pending changes.
+// The steps are: add a fence device, add a method to the node, add the device to its first method, and review.
 func (x remedyFinder) addFencing() []button {
 	root := x.dialogs.changes.draft().Root
 	node := named(element(root, "clusternodes"), x.object)
@@ -413,10 +424,12 @@ func (x remedyFinder) addFencing() []button {
 	return x.ifPermitted(access.Configure, next)
 }
 
+// prove offers to ask the fence devices for the status of the node. It switches nothing off.
 func (x remedyFinder) prove() []button {
 	return actingOn(x.object, x.offer("Check Now", "fence-check", "node", x.object))
 }
 
+// proveAgain is like prove, but also sends a password that the device has rejected before.
 func (x remedyFinder) proveAgain() []button {
 	buttons := x.offer("Check Again", "fence-check", "node", x.object, "insist", "1")
 	for i := range buttons {
@@ -445,7 +458,7 @@ func (x remedyFinder) testAlerts() []button {
 	return actingOn(x.object, x.offer("Send a Test", "test-alerts", "node", x.object))
 }
 
-// reviveService leaves a service alone that the cluster is recovering.
+// reviveService offers to thaw or start a service that is down. It offers nothing while the cluster is recovering it.
 func (x remedyFinder) reviveService() []button {
 	switch v := x.scope.state.row(x.object); {
 	case slices.Contains(v.Flags, "frozen"):
@@ -459,6 +472,7 @@ func (x remedyFinder) reviveService() []button {
 	return nil
 }
 
+// startDependency offers to start the first disabled service that the waiting one depends on, or promotes.
 func (x remedyFinder) startDependency() []button {
 	name := groupOf(x.scope.state.conf, x.object)
 	e := findService(x.scope.state.conf.Doc, name)
@@ -467,14 +481,16 @@ func (x remedyFinder) startDependency() []button {
 	}
 	set := x.scope.state.conf.Outline()
 	for _, other := range slices.Concat(set.Relations(set.At(e)).Depend, x.scope.state.services[name].Promotes) {
-		if other := status.Short(other); x.scope.state.services[other].State == api.ServiceDisabled.String() {
-			return x.serviceRemedy("Start "+other, "start", other)
+		needed := status.Short(other)
+		if x.scope.state.services[needed].State == api.ServiceDisabled.String() {
+			return x.serviceRemedy("Start "+needed, "start", needed)
 		}
 	}
 	return nil
 }
 
-// makePlace offers what may give a service a node.
+// makePlace is for a service that no node can take. It offers to end a standby, to start the missing nodes, and to
+// edit the failover domain.
 func (x remedyFinder) makePlace() (out []button) {
 	const most = 2
 	doc := x.scope.state.conf.Doc

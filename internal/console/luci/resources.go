@@ -1,4 +1,7 @@
 // This file has the page Shared Resources, and makes the form of a resource from its agent's metadata.
+//
+// A rule is that metadata for one type of resource. A shared resource is defined once in <resources>, and services use
+// it through an element with the attribute "ref". A form's submit function edits cluster.conf with ccs commands.
 
 package luci
 
@@ -102,10 +105,11 @@ var subtreeFields = []field{
 	{Attr: "__enforce_timeouts", Label: "Enforce Timeouts", Kind: checkbox, Advanced: true},
 }
 
-// ruleFields makes the fields of a resource type from its metadata.
+// ruleFields makes the fields of a resource type from its metadata. Those of knownParams come first, except for
+// parameters that inherit their value from a parent resource. All others follow in the order of the metadata.
 func ruleFields(rule *resource.Rule) (fields []field) {
 	required := func(p *resource.Param) bool {
-		if p.Primary {
+		if p.Primary { // It identifies the resource.
 			return true
 		}
 		hasFallback := p.HasDefault || p.Inherit != ""
@@ -140,9 +144,9 @@ func resourceSection(rule *resource.Rule, e *xmldoc.Element) *section {
 	}
 	rule = cmp.Or(rule, &resource.Rule{})
 	fields := slices.DeleteFunc(withRest(ruleFields(rule), e), func(f field) bool {
-		return strings.HasPrefix(f.Attr, "__")
+		return strings.HasPrefix(f.Attr, "__") // These are for the section with subtreeFields.
 	})
-	if rule.OpenParams {
+	if rule.OpenParams { // The agent also takes parameters that its metadata does not list.
 		fields = append(fields, field{Name: "other.name", Label: "Another Parameter: Name"},
 			field{Name: "other.value", Label: "Another Parameter: Value"})
 	}
@@ -155,10 +159,11 @@ func resourceSection(rule *resource.Rule, e *xmldoc.Element) *section {
 			Help: "A number such as 24, not 255.255.255.0.",
 		}
 		s.get("address").Value, bits.Value, _ = strings.Cut(e.Get("address"), "/")
+		// The netmask is the second field, after the address. A section for an unknown type may have no fields.
 		s.Fields = slices.Insert(s.Fields, min(1, len(s.Fields)), bits)
 	case "clusterfs":
 		s.get("fstype").Options = []option{{"", "Autodetect"}, {"gfs2", "GFS2"}, {"gfs", "GFS"}, {"ocfs2", "OCFS2"}}
-		if e.Parent == nil {
+		if e.Parent == nil { // The resource is new.
 			s.get("fstype").Value = "gfs2"
 		}
 	case "nfsclient":
@@ -181,7 +186,8 @@ func asAttributes(typed *section) *section {
 	return s
 }
 
-// primary is the field that names a resource: "ref" for a reference, and otherwise the first parameter of its rule.
+// primary is the field that names a resource: "ref" for a reference, and otherwise the rule's primary parameter,
+// which is always the first one.
 func primary(rule *resource.Rule, s *section) *field {
 	hasParams := rule != nil && len(rule.Params) > 0
 	if s.get("ref").on() || !hasParams {
@@ -251,14 +257,16 @@ func (r servicePages) installedTypes(rules resource.Rules) (menu []option) {
 	return menu
 }
 
-// addResourceDialog adds a shared resource, or one below a service or a resource.
+// addResourceDialog adds a resource below a service or a resource. If parent is the root, it adds a shared resource.
 func (r servicePages) addResourceDialog(root, parent *xmldoc.Element) (*dialog, error) {
 	title, rules := "Add a Shared Resource", r.scope.rules()
 	var shared []*xmldoc.Element
 	if parent != root {
 		title, shared = "Add a Resource to "+nameOf(parent), element(root, "rm", "resources").Elements()
 	}
-	if labelOf(append(sharedMenu(shared), typeMenu(rules)...), r.dialogs.chosen()) == "" {
+	// The dialog has two steps: the user first chooses a type or a shared resource, and then gets its form.
+	hasChosen := labelOf(append(sharedMenu(shared), typeMenu(rules)...), r.dialogs.chosen()) != ""
+	if !hasChosen {
 		menu := append(sharedMenu(shared), r.installedTypes(rules)...)
 		return r.dialogs.chooser(title, "Resource", "-- Select a Resource Type --", menu), nil
 	}
@@ -320,7 +328,8 @@ func (r servicePages) resourceDialog(_, at *xmldoc.Element) (*dialog, error) {
 	return newDialog("Edit "+resourceType(at.Name)+" "+nameOf(at), func(e *editor) string {
 		s := asAttributes(typed)
 		e.update(subtree, s) // a new name changes the place, so it goes last
-		if name := primary(rule, s); shared && name.changed() {
+		name := primary(rule, s)
+		if shared && name.changed() { // The references must follow the new name.
 			for _, use := range descendants(e.doc.Root) {
 				if use.Name == at.Name && use.Get("ref") == name.Was {
 					e.ccs("expset", placeOf(use), "ref="+name.Value)

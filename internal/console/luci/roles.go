@@ -1,6 +1,8 @@
 // This file shows clones, and promotes an instance when a user asks for it. A clone is a service that runs on
 // several nodes at once, such as a replicated database "pg". Its instance on node n1 is "pg@n1". A role is another
 // service that promotes the instance on its own node to be the primary. Moving the role is a switchover.
+//
+// The code also calls a clone a group. Its instances that are not promoted are standbys.
 
 package luci
 
@@ -55,6 +57,7 @@ func instanceOn(v statuspage.ServiceRow, node string) (statuspage.Instance, bool
 
 func (s *snapshot) instanceState(c statuspage.Instance) cell {
 	out := cell{Level: levelOf(c.Level), Text: capital(c.Word()), Note: s.conf.Redactor().Text(c.Why)}
+	// Unneeded means that the instance is stopped through no fault of its own.
 	unwanted := c.Unneeded || c.State == api.ServiceDisabled.String()
 	stoppedOnPurpose := unwanted && !c.Started()
 	if stoppedOnPurpose && out.Level != bad {
@@ -82,7 +85,8 @@ func primariesOf(v statuspage.ServiceRow) (nodes []string) {
 // roleOver returns the running service that promotes an instance of a clone, or an empty row.
 func (s *snapshot) roleOver(group string) statuspage.ServiceRow {
 	for _, v := range s.status.Services {
-		if v.Failover != nil && slices.Contains(v.Promotes, group) {
+		isRunningRole := v.Failover != nil // Failover is set only for a role, and only while it is known to run.
+		if isRunningRole && slices.Contains(v.Promotes, group) {
 			return v
 		}
 	}
@@ -95,7 +99,8 @@ func (s *snapshot) canSwitchOver(role statuspage.ServiceRow, to statuspage.Insta
 	if f == nil || len(f.To) == 0 { // f.To has the nodes that could take over after a failure.
 		return false
 	}
-	// With synchronous replication, any standby that is fit can catch up. Otherwise the agent names the nodes.
+	// A standby can catch up if it is known to receive the data (Follower), or if a failover would lose nothing.
+	// Otherwise it must be one of the nodes that could take over.
 	canCatchUp := to.Follower != nil || f.Lossless
 	if !canCatchUp && !slices.Contains(f.To, to.Node) {
 		return false
@@ -139,7 +144,7 @@ func (s *snapshot) failoverNotices(role statuspage.ServiceRow) []notice {
 	return []notice{{l, capital(role.Failover.Text) + "."}}
 }
 
-// instancesCard is controlCard for a clone.
+// instancesCard lists the instances of a clone, each with its buttons.
 func (r servicePages) instancesCard(name string) *card {
 	v, role := r.scope.state.services[name], r.scope.state.roleOver(name)
 	c := &card{Title: "Instances", Head: []string{"Node", "Status", "Replication", ""},
@@ -188,7 +193,8 @@ func (s *snapshot) hasProblem(kind api.ProblemKind, object string) bool {
 	})
 }
 
-// promoteButton is only for a service that waits for an eligible instance.
+// promoteButton lets the user force a promotion. It is offered only while the cluster waits, because it finds no
+// instance that it may promote by itself.
 func (r servicePages) promoteButton(name, node string) []button {
 	if !r.scope.mayRunService(name) || !r.scope.state.hasProblem(statuspage.KindWaitEligible, name) {
 		return nil
@@ -274,12 +280,14 @@ func (r nodePages) attributeDialog(_, at *xmldoc.Element) (*dialog, error) {
 	}, s), nil
 }
 
-// fillInstanceCell shows an instance of a clone in a cell of the matrix.
+// fillInstanceCell shows an instance of a clone in a cell of the overview's matrix of services and nodes. moves are
+// what a what-if question would change, by service. href is the page of the clone.
 func (r overviewPages) fillInstanceCell(
 	c *matrixCell, x statuspage.Instance, moves map[string]plannedMove, href string,
 ) {
 	state := r.scope.state.instanceState(x)
-	switch move, moving := moves[x.Name]; {
+	move, moving := moves[x.Name]
+	switch {
 	case moving && move.To == "":
 		c.Class, c.Text = "leaves", "Would stop"
 	case moving && move.From == "":
@@ -290,7 +298,7 @@ func (r overviewPages) fillInstanceCell(
 		c.Text = "Spare"
 	default:
 		c.Class, c.Text, c.Href = "owner "+string(state.Level), state.Text, href
-		c.Choice = strings.Split(x.Lag(), ",")[0]
+		c.Choice, _, _ = strings.Cut(x.Lag(), ",") // The cell has room for the lag, but not for the backlog after it.
 		if x.Synchronous {
 			c.Text = "Sync standby"
 		}

@@ -6,14 +6,18 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 )
 
-// route is an address. Without a method in its pattern it shows a form and takes it.
+// route is an address, with the permission that a user needs for it. A route without a method in its pattern shows a
+// form at a GET, and takes it at a POST.
 type route struct {
 	pattern string
 	needs   access.Permission
 	serve   func(*request) error
 }
 
-// routes returns every address of luci, with the permission that it needs. tools/browser reads this table.
+// routes returns every address of luci, with the permission that it needs. A handler may demand more, for example the
+// right to run the particular service. servedBy turns a method of a group of pages into a handler.
+//
+// A test in tools/browser parses the source of this table, so each entry must stay on one line.
 func routes() []route {
 	const c = "/cluster/{cluster}/"
 	return []route{
@@ -61,6 +65,7 @@ func routes() []route {
 		{"GET " + c + "alerts", access.View, servedBy(configPages.alertsPage)},
 		{"GET " + c + "quorum-device", access.View, servedBy(configPages.quorumDevicePage)},
 		{"GET " + c + "drills", access.View, servedBy(maintenancePages.drillsPage)},
+		// Users may dismiss their own tasks. The handler checks the permission for those of others.
 		{"POST " + c + "dismiss", access.View, servedBy(taskList.dismissTask)},
 
 		{c + "configure/{name}", access.Configure, servedBy(configPages.configurePage)},
@@ -107,7 +112,7 @@ func (s *Server) handler() http.Handler {
 	mux := http.NewServeMux()
 	serveAssets(mux)
 	for _, to := range routes() {
-		to = inTurn(to)
+		to = inTurn(to) // This limits how many requests for one cluster run at a time.
 		mux.HandleFunc(to.pattern, func(w http.ResponseWriter, req *http.Request) {
 			s.newRequest(w, req).handle(to)
 		})

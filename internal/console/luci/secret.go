@@ -6,7 +6,8 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
-// secretPage sets a named secret. luci keeps no copy, and no node hands one out to it.
+// secretPage sets a named secret: a password that the nodes keep outside cluster.conf, which only refers to it by its
+// name. luci keeps no copy, and no node hands one out to it.
 func (r configPages) secretPage() error {
 	s := &section{Fields: []field{
 		{Name: "name", Label: "Name", Required: true, Value: r.URL.Query().Get("name"),
@@ -29,14 +30,15 @@ func (r configPages) secretPage() error {
 		}
 		force := s.get("force").on()
 		r.action = "Set the secret " + name + withForce(force)
-		if err := r.record(); err != nil {
+		if err := r.record(); err != nil { // The audit log gets the action before it happens.
 			return "", err
 		}
 		op := clusterops.SetSecret
 		in := clusterops.SecretValue{
 			SecretName: clusterops.SecretName{Name: name}, Value: s.get("value").Value, Force: force,
 		}
-		_, err := op.Run(r.Context(), r.scope.c.endpoint(rpc.Spec(op), nil, in), in, rpc.Dialog{User: r.user.Name})
+		anyNode := r.scope.c.endpoint(rpc.Spec(op), nil, in)
+		_, err := op.Run(r.Context(), anyNode, in, rpc.Dialog{User: r.user.Name})
 		if err != nil {
 			return "", err
 		}

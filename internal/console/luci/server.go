@@ -61,7 +61,7 @@ type Options struct {
 	// could not find out.
 	SystemPassword func(ctx context.Context, user, password string) (bool, error)
 	// SystemAccount describes a system account. With rules it also asks whether the account may log in now.
-	// That can reset PAM's count of wrong passwords, so it is never done for a stranger.
+	// That can reset PAM's count of wrong passwords, so it is done only after the user has given the right one.
 	SystemAccount func(ctx context.Context, user string, rules bool) (Account, error)
 	// OIDC is nil without a provider of OpenID Connect.
 	OIDC *OIDC
@@ -73,15 +73,18 @@ type Server struct {
 	*accountStore
 	*fleet
 	templates *template.Template
-	sent      sentPages
-	room      gate.Room
+	// sent remembers the pages that browsers have, so that a live update sends only the lines that have changed.
+	sent sentPages
+	// room bounds the connections.
+	room gate.Room
 }
 
 // commonState is what all parts of luci share: its state folder, its audit log and its lifetime.
 type commonState struct {
 	Options
 	auditLog *auditLog
-	cipher   cipher.AEAD
+	// cipher encrypts the texts that browsers carry for luci. Its key is random, and ends with the process.
+	cipher cipher.AEAD
 	// ctx ends with Serve. Before Serve it is nil, and no cluster is watched.
 	ctx context.Context
 	// workers are the goroutines that end with ctx.
@@ -92,7 +95,8 @@ type commonState struct {
 type accountStore struct {
 	*commonState
 	guesses gate.Guesses
-	// hashingKnown is hashing for known browsers, which strangers cannot fill.
+	// hashing bounds the password checks that run at a time. Browsers that have logged in before use hashingKnown
+	// instead, so that clients who guess passwords cannot hold them up.
 	hashing, hashingKnown slots
 	browserKey            func() (string, error)
 	relying               relyingParty
@@ -107,7 +111,7 @@ type accountStore struct {
 // fleet has the clusters that luci watches.
 type fleet struct {
 	*commonState
-	// accounts lose their permissions for what no longer exists.
+	// accounts is needed to take away the permissions for a cluster or a service that no longer exists.
 	accounts *accountStore
 	// changes fires when any cluster changes.
 	changes signal
@@ -118,7 +122,7 @@ type fleet struct {
 	clusters   map[string]*cluster
 }
 
-// These limits of the web server are ours.
+// These limits of the web server are our choice.
 const (
 	maxHeader   = 32 << 10
 	maxBody     = 256 << 10
@@ -166,6 +170,8 @@ func (s *commonState) now() time.Time { return s.Env.Clock.Now() }
 // Serve watches the clusters and answers browsers on l, with TLS, until ctx
 // ends; then it returns nil. Call it once, and not after Import.
 func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) error {
+	// Repeated refusals go into the audit log as one line with a count. The scan loop writes the counts that are due,
+	// and this writes the rest.
 	defer s.writeFoldedCounts(allCounts)
 	defer s.workers.Wait()
 	ctx, stop := context.WithCancel(ctx)
@@ -179,6 +185,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) 
 			s.writeFoldedCounts(dueCounts)
 		}
 	})
+	// Load the key now, so that a failure is logged once. luci then works with a key that is not stored.
 	_, err := s.browserKey()
 	s.warn("keep the key for known browsers", err)
 	web := &http.Server{
@@ -189,6 +196,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) 
 		ErrorLog: slog.NewLogLogger(s.Env.Log.Handler(), slog.LevelDebug),
 	}
 	context.AfterFunc(ctx, func() { web.Close() })
+	// web.Serve always returns an error. After the end of ctx, that only says that the server was closed.
 	if err := web.Serve(tls.NewListener(s.room.Listener(l), config)); ctx.Err() == nil {
 		return err
 	}

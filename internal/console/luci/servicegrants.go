@@ -1,5 +1,6 @@
 // This file has the permissions to run a single service, such as "web" in one cluster. Such a permission refers
-// to the group by name, so luci must make sure that the name cannot come to mean another group.
+// to the service by name, so luci must make sure that the name cannot come to mean another service. Virtual machines
+// count as services, and have names such as "vm:guest".
 
 package luci
 
@@ -24,7 +25,7 @@ func exactName(doc *xmldoc.Document, name string) string {
 }
 
 // grantable returns the services that can be given singly. A colon in a name would be read as
-// the end of a type, and so name another group.
+// the end of a type, and so name another service.
 func grantable(doc *xmldoc.Document) map[string]bool {
 	names := map[string]bool{}
 	for _, e := range serviceGroups(doc) {
@@ -46,7 +47,8 @@ func serviceList(text string) (names []string) {
 	return names
 }
 
-// withServices adds the field for single services to the permissions for a cluster.
+// withServices adds the field for single services to a form's section with the permissions for a cluster. The title of
+// that section is the cluster's name. has are the user's present permissions there.
 func (s *Server) withServices(to *section, has []access.Permission) *section {
 	var names []string
 	for _, p := range has {
@@ -58,19 +60,24 @@ func (s *Server) withServices(to *section, has []access.Permission) *section {
 		field{Name: to.Title + "." + servicesAttr, Attr: servicesAttr, Value: strings.Join(names, ", "),
 			Label: "Run Only These Services",
 			Help:  "Comma-separated names, such as web, vm:guest. The user sees the whole cluster.",
-			check: func(f *field) string {
-				var known map[string]bool
-				if c := s.cluster(to.Title); c != nil {
-					known = grantable(c.snapshot().conf.Doc)
-				}
-				for _, name := range serviceList(f.Value) {
-					if !known[name] && !slices.Contains(serviceList(f.Was), name) {
-						return fmt.Sprintf("The cluster has no service %q.", name)
-					}
-				}
-				return ""
-			}})
+			check: func(f *field) string { return s.checkServiceNames(to.Title, f) }})
 	return to
+}
+
+// checkServiceNames returns what is wrong with the field of withServices, or "". Only the names that were added to the
+// field have to exist.
+func (s *Server) checkServiceNames(clusterName string, f *field) string {
+	var known map[string]bool
+	c := s.cluster(clusterName)
+	if c != nil {
+		known = grantable(c.snapshot().conf.Doc)
+	}
+	for _, name := range serviceList(f.Value) {
+		if !known[name] && !slices.Contains(serviceList(f.Was), name) {
+			return fmt.Sprintf("The cluster has no service %q.", name)
+		}
+	}
+	return ""
 }
 
 // grantServices applies the field of withServices to the permissions has, and adds each change to r.action for the
@@ -92,11 +99,11 @@ func (r accountPages) grantServices(f field, has []access.Permission) []access.P
 }
 
 // endServiceGrants takes away the permissions for services that doc removes, before luci uses doc. It
-// does the same for those that doc adds: such a permission is left over from an earlier group of that name.
+// does the same for those that doc adds: such a permission is left over from an earlier service of that name.
 //
 // A failure goes to the log and the audit log, but does not keep luci from using doc, which the cluster has already.
-// A permission that survives the removal of its group allows nothing on a service, and luci tries again to end it
-// when a group of that name is added.
+// A permission that survives the removal of its service has nothing to act on, and luci tries again to end it when a
+// service of that name is added.
 func (c *cluster) endServiceGrants(doc *xmldoc.Document) {
 	c.mu.Lock()
 	old := c.conf.Doc
@@ -119,7 +126,7 @@ func (s *accountStore) endGrants(cluster, why string, ends func(access.Permissio
 		if damaged != nil || !slices.ContainsFunc(u.Clusters[cluster], ends) {
 			continue // a damaged file permits nothing
 		}
-		// This spoils only u, a private copy. updateUser reads the file again.
+		// DeleteFunc changes the list in place, but u is a private copy. updateUser reads the file again.
 		ended := slices.DeleteFunc(u.Clusters[cluster], func(p access.Permission) bool { return !ends(p) })
 		failed := s.updateUser(name, mustExist, func(u *user) error {
 			u.Clusters[cluster] = slices.DeleteFunc(u.Clusters[cluster], ends)

@@ -1,4 +1,8 @@
 // This file has the pages, actions and forms of the tab Services.
+//
+// The pages show the draft, which is cluster.conf with the user's pending changes. The states come from the running
+// cluster, which does not know those changes. A clone is a service that runs on several nodes, and "pg@n1" names its
+// instance on one of them. groupOf turns such a name into that of the service.
 
 package luci
 
@@ -18,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// serviceGroups returns the services and the virtual machines of a cluster.conf.
 func serviceGroups(doc *xmldoc.Document) []*xmldoc.Element {
 	return slices.DeleteFunc(element(doc.Root, "rm").Elements(), func(e *xmldoc.Element) bool {
 		return e.Name != "service" && e.Name != "vm"
@@ -26,7 +31,10 @@ func serviceGroups(doc *xmldoc.Document) []*xmldoc.Element {
 
 // serviceName is the name in a status: "web", or "vm:guest".
 func serviceName(e *xmldoc.Element) string {
-	return strings.TrimPrefix(e.Name+":", "service:") + nameOf(e)
+	if e.Name == "service" {
+		return nameOf(e)
+	}
+	return e.Name + ":" + nameOf(e)
 }
 
 func findService(doc *xmldoc.Document, name string) *xmldoc.Element {
@@ -67,6 +75,8 @@ var serviceWarnings = map[string]string{
 	"restart": "The service stops and starts again. Its clients are interrupted.",
 }
 
+// serviceAction does the verb "do" to the selected services. press runs the operation on a node, for one service after
+// the other, and an order tells it how to present that to the user.
 func (r servicePages) serviceAction() error {
 	names, err := r.scope.selected(func(name string) bool {
 		return findService(r.scope.state.conf.Doc, groupOf(r.scope.state.conf, name)) != nil
@@ -75,6 +85,7 @@ func (r servicePages) serviceAction() error {
 		return err
 	}
 	verb, node := r.FormValue("do"), r.FormValue("node")
+	// The title is like "Move web → n2". Without a node, it has no arrow.
 	title := strings.TrimSuffix(capital(verb)+" "+strings.Join(names, ", ")+" → "+quoted(node, maxQuoted), " → ")
 	if warning := serviceWarnings[verb]; warning != "" && !r.confirmed(noWord) {
 		return r.confirm(&page{Title: title + "?", Tab: "services",
@@ -87,7 +98,7 @@ func (r servicePages) serviceAction() error {
 		requests = append(requests, in)
 		placements = append(placements, service.Placement{Request: in, Node: node})
 	}
-	shown := func(doing string) order[service.Result] {
+	orderFor := func(doing string) order[service.Result] {
 		return order[service.Result]{title: title, doing: doing, button: capital(verb), tab: "services",
 			again: &again{Path: "service-action", Query: []string{"do", verb, "node", node}, Services: names},
 			done: func(v service.Result) {
@@ -100,17 +111,17 @@ func (r servicePages) serviceAction() error {
 	}
 	switch verb {
 	case "start":
-		return press(r.scope, service.Start, shown("starting"), placements...)
+		return press(r.scope, service.Start, orderFor("starting"), placements...)
 	case "move":
-		return press(r.scope, service.Move, shown("moving"), placements...)
+		return press(r.scope, service.Move, orderFor("moving"), placements...)
 	case "stop":
-		return press(r.scope, service.Stop, shown("stopping"), requests...)
+		return press(r.scope, service.Stop, orderFor("stopping"), requests...)
 	case "restart":
-		return press(r.scope, service.Restart, shown("restarting"), requests...)
+		return press(r.scope, service.Restart, orderFor("restarting"), requests...)
 	case "freeze":
-		return press(r.scope, service.Freeze, shown("freezing"), requests...)
+		return press(r.scope, service.Freeze, orderFor("freezing"), requests...)
 	case "thaw":
-		return press(r.scope, service.Thaw, shown("thawing"), requests...)
+		return press(r.scope, service.Thaw, orderFor("thawing"), requests...)
 	}
 	return errNotFound
 }
@@ -135,13 +146,13 @@ func (r servicePages) servicesPage() error {
 	doc := r.changes.draft()
 	set := resource.Outline(doc.Root)
 	for _, e := range r.searchPage(p, serviceGroups(doc)) {
-		name, box, own := serviceName(e), cell{}, set.At(e).Service()
+		name, box, settings := serviceName(e), cell{}, set.At(e).Service()
 		if r.scope.mayRunService(name) {
 			box.Tick = name
 		}
 		table.add(box, r.scope.link("services", name), r.draftState(name),
 			cell{Text: r.ago(r.scope.state.services[name].Since)},
-			yesNo(own.Autostart), cell{Text: cmp.Or(own.Domain, "None")},
+			yesNo(settings.Autostart), cell{Text: cmp.Or(settings.Domain, "None")},
 			cell{Buttons: r.dialogs.rowButtons("service", e)})
 	}
 	if table.Rows == nil {
@@ -163,22 +174,12 @@ func (r servicePages) servicePage() error {
 	if incidents := r.buttons.serviceIncidents(name); incidents != nil {
 		p.template, p.Data = "incidents", incidents
 	}
-	if state.Note != "" {
-		p.Notices = []notice{{state.Level, state.Note}}
-		if state.Level == good && r.scope.state.services[name].Why() != "" {
-			p.Notices[0].Level = idle // Past failures are no problem, but no good news either.
-		}
-	}
-	if h := r.scope.state.services[name].Health; h.NoCheck {
-		p.Notices = append(p.Notices, notice{idle, "It has no health check, so it is not recovered if it hangs."})
-	} else if h.Check != "" && h.State == api.HealthPassing {
-		p.Notices = append(p.Notices, notice{good, r.scope.redact("Its health check passes (" + h.Check + ").")})
-	}
+	p.Notices = r.stateNotices(name, state)
 	var tree []*card
 	if e.Name == "service" {
 		p.Cards, tree = r.differencesCards(name), []*card{r.treeCard(doc, e)}
 	}
-	if _, known := r.scope.state.services[name]; !known {
+	if _, known := r.scope.state.services[name]; !known { // The cluster reports nothing about it.
 		p.Cards = append(p.Cards, tree...)
 		return r.show(p)
 	}
@@ -189,6 +190,25 @@ func (r servicePages) servicePage() error {
 		p.Cards = append(p.Cards, r.whyCard(asked))
 	}
 	return r.show(p)
+}
+
+// stateNotices returns what the page of a service says about its state and about its health check.
+func (r servicePages) stateNotices(name string, state cell) (notices []notice) {
+	row := r.scope.state.services[name]
+	if state.Note != "" {
+		note := notice{state.Level, state.Note}
+		if state.Level == good && row.Why() != "" {
+			note.Level = idle // Past failures are no problem, but no good news either.
+		}
+		notices = append(notices, note)
+	}
+	health := row.Health
+	if health.NoCheck {
+		notices = append(notices, notice{idle, "It has no health check, so it is not recovered if it hangs."})
+	} else if health.Check != "" && health.State == api.HealthPassing {
+		notices = append(notices, notice{good, r.scope.redact("Its health check passes (" + health.Check + ").")})
+	}
+	return notices
 }
 
 // moveVerb is the way to bring a service to another node.
@@ -208,7 +228,7 @@ func (r servicePages) controlCard(name string) *card {
 	if slices.Contains(v.Flags, "frozen") {
 		verbs = []string{"thaw"}
 	} else if v.State == "started" {
-		verbs[0] = "restart"
+		verbs = []string{"restart", "stop", "freeze"}
 	}
 	c := &card{
 		Title: "Where It Runs", Head: []string{"Node", "Status", ""},
@@ -219,9 +239,14 @@ func (r servicePages) controlCard(name string) *card {
 		if n.Name == v.Node {
 			state = r.scope.state.serviceState(name)
 		} else if r.scope.state.member(n.Name) {
-			state.Level, buttons = "", r.buttons.serviceButtons(name, n.Name, r.moveVerb(name))
-			for i, b := range buttons {
-				buttons[i].Label = strings.Replace(b.Label+" to ", "Start to", "Start on", 1) + n.Name
+			state.Level = "" // Without a level, the state is plain text and not a badge.
+			verb, label := r.moveVerb(name), "Move to "+n.Name
+			if verb == "start" {
+				label = "Start on " + n.Name
+			}
+			buttons = r.buttons.serviceButtons(name, n.Name, verb)
+			for i := range buttons {
+				buttons[i].Label = label
 			}
 			buttons = append(buttons, r.promoteButton(name, n.Name)...)
 		}
@@ -247,13 +272,15 @@ func (r servicePages) whyCard(name string) *card {
 }
 
 // treeCard is the editor for the resources of a service.
-func (r servicePages) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *card {
-	order := map[*xmldoc.Element]int{}
-	if top := config.Decode(doc).Set(r.scope.rules().Clone()).TopLevel("service", nameOf(service)); top != nil {
-		numberStarts(top, order)
+func (r servicePages) treeCard(doc *xmldoc.Document, group *xmldoc.Element) *card {
+	startOrder := map[*xmldoc.Element]int{}
+	rules := r.scope.rules().Clone() // Set changes the rules that it gets.
+	top := config.Decode(doc).Set(rules).TopLevel("service", nameOf(group))
+	if top != nil {
+		numberStarts(top, startOrder)
 	}
-	c := &card{Title: "Resources", Tree: r.branches(service, order),
-		Buttons: r.ifPermitted(access.Configure, r.dialogs.dialogButton("Add Resource", "child", service)),
+	c := &card{Title: "Resources", Tree: r.branches(group, startOrder),
+		Buttons: r.ifPermitted(access.Configure, r.dialogs.dialogButton("Add Resource", "child", group)),
 		Help: "The numbers are the start order. " +
 			"Storage and addresses go first, and a child starts after its parent."}
 	if c.Tree == nil {
@@ -264,20 +291,21 @@ func (r servicePages) treeCard(doc *xmldoc.Document, service *xmldoc.Element) *c
 
 // numberStarts numbers a tree of resources in the order in which rgmanager starts them. A parent comes before its
 // children. The parent's rule gives types of children a start level; the lowest level starts first.
-func numberStarts(n *resource.Node, order map[*xmldoc.Element]int) {
+func numberStarts(n *resource.Node, startOrder map[*xmldoc.Element]int) {
 	const noLevel = resource.MaxLevel + 1 // Children without a level start last.
-	order[n.Elem] = len(order)
+	startOrder[n.Elem] = len(startOrder)  // The service itself gets 0, so its resources count from 1.
 	for level := 1; level <= noLevel; level++ {
 		for _, child := range n.Children {
 			declared := cmp.Or(n.Resource.Rule.Child(child.Elem.Name), &resource.Child{})
 			if cmp.Or(declared.Start, noLevel) == level {
-				numberStarts(child, order)
+				numberStarts(child, startOrder)
 			}
 		}
 	}
 }
 
-func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element]int) (out []branch) {
+// branches returns the elements below parent as a tree, with the buttons that edit them.
+func (r servicePages) branches(parent *xmldoc.Element, startOrder map[*xmldoc.Element]int) (out []branch) {
 	for _, e := range parent.Elements() {
 		if r.isTooLarge() { // The user gets an error in place of this page, so do not finish it.
 			break
@@ -286,8 +314,8 @@ func (r servicePages) branches(parent *xmldoc.Element, order map[*xmldoc.Element
 			continue
 		}
 		b := branch{
-			Order: order[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.scope.values(e),
-			Below: r.branches(e, order),
+			Order: startOrder[e], Kind: resourceType(e.Name), Name: nameOf(e), Note: r.scope.values(e),
+			Below: r.branches(e, startOrder),
 		}
 		if resource.IsSetting(e.Name) {
 			b.Buttons = r.dialogs.branchButtons(e)
@@ -313,8 +341,8 @@ func (r servicePages) serviceSection(root, e *xmldoc.Element) *section {
 }
 
 // healthSection has the URL of a service's health check.
-func healthSection(service *xmldoc.Element) *section {
-	check := element(service, resource.HealthCheckElement)
+func healthSection(group *xmldoc.Element) *section {
+	check := element(group, resource.HealthCheckElement)
 	f := field{Attr: "url", Label: "Health Check",
 		Help: "A URL such as http://:8080/ready or tcp://:5432. Without a host, it means the service's address."}
 	if check.Has("command") {
@@ -324,16 +352,16 @@ func healthSection(service *xmldoc.Element) *section {
 }
 
 // updateHealth writes a healthSection. The other attributes of the check stay, as far as they still apply.
-func (e *editor) updateHealth(service *xmldoc.Element, s *section) {
-	url := s.Fields[0]
+func (e *editor) updateHealth(group *xmldoc.Element, s *section) {
+	url := s.Fields[0] // It is the only field.
 	if !url.changed() {
 		return
 	}
-	place := placeOf(service) + "/" + resource.HealthCheckElement
+	place := placeOf(group) + "/" + resource.HealthCheckElement
 	e.update(&section{at: place, Fields: s.Fields})
 	args := []string{place}
 	for _, attr := range resource.ObsoleteHealthAttrs(url.Attr, url.Value) {
-		args = append(args, attr+"=")
+		args = append(args, attr+"=") // An empty value removes the attribute.
 	}
 	e.ccs("expset", args...)
 	if check, err := config.Find(e.doc, place); err == nil && len(check.Attrs) == 0 {

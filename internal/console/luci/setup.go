@@ -1,6 +1,9 @@
 // This file has the forms for a setup, the task that makes a machine a node, and retries or undoes one that has
 // failed. A failed setup stays in the list of tasks, which is how luci knows that the node is unfinished. The task is
 // dropped when the node becomes a member, or when the user gives it up.
+//
+// A setup first prepares the machine (packages, storage, reboot), and then joins it to the cluster. Its particulars
+// are the options of that join which differ for each node, such as its name at the fence device.
 
 package luci
 
@@ -116,7 +119,7 @@ func (r nodeEnrollment) setUpNode(c *cluster, name string, o setup, prepared boo
 		t.Steps = append(t.Steps, s.Text)
 	}
 	if prepared {
-		t.Step = len(t.Steps)
+		t.Step = len(t.Steps) // This is the index of the join, which is appended next.
 	}
 	t.Steps = append(t.Steps, "joining the cluster")
 	j, err := c.startJob(t, runSetup)
@@ -157,7 +160,7 @@ func (c *cluster) dropFinishedSetups() {
 
 // setupButtons are the ways out of a failed setup.
 func (r buttonMaker) setupButtons(t task) []button {
-	var only []string
+	var only []string // The nodes of a new cluster share one form. A node that is added has its own.
 	if !t.Setup.NewCluster {
 		only = []string{"name", t.Node}
 	}
@@ -198,7 +201,7 @@ func (r memberPages) setupPage() error {
 	if len(failed) == 0 {
 		return r.show(p)
 	}
-	s := setupSection(*failed[0].Setup)
+	s := setupSection(*failed[0].Setup) // One form serves all of them. It begins with the choices of the first.
 	p.Lead = "If you change the options for packages, reboot or storage, the node's setup starts over."
 	p.Form = &form{Sections: []*section{s}, Button: "Continue", Back: r.scope.url("nodes")}
 	var particulars *section
@@ -220,7 +223,8 @@ func (r memberPages) setupPage() error {
 			return "", err
 		}
 		for _, t := range failed {
-			o, err := t.Setup.with(s), error(nil)
+			var err error
+			o := t.Setup.with(s)
 			if particulars != nil {
 				o, err = r.withParticulars(o, particulars)
 			}
@@ -260,15 +264,15 @@ func (r *clusterScope) giveUpNode(t task) error {
 	return r.redirect(r.back("nodes"))
 }
 
-// createInputs is what somebody has typed into the form Create, but for the passwords.
+// createInputs is what somebody has typed into the form Create, except for the passwords.
 type createInputs struct {
 	Name  string `json:"name"`
 	Nodes []Node `json:"nodes"`
 	Setup setup  `json:"setup"`
 }
 
-// earlierInputs returns what giveUp has put into the address, or those of an empty form. They are sealed, so that no
-// link can choose the hosts that get a password.
+// earlierInputs returns what giveUp has put into the address, or those of an empty form. They are encrypted (sealed),
+// so that no link can choose the hosts that get a password.
 func (r memberPages) earlierInputs() createInputs {
 	var in createInputs
 	if text, ok := r.s.unseal("create", r.URL.Query().Get("inputs")); ok && json.Unmarshal([]byte(text), &in) == nil {
@@ -288,7 +292,7 @@ func (r memberPages) giveUp() error {
 	if slices.ContainsFunc(r.scope.state.tasks, func(t task) bool { return t.Error == "" }) {
 		return errors.New("a node is still busy; wait until its task has ended")
 	}
-	names, word := nodeNames(r.scope.state.conf.Doc), ""
+	names, word := nodeNames(r.scope.state.conf.Doc), noWord
 	for _, t := range r.scope.state.unfinished() {
 		if !slices.Contains(names, t.Node) {
 			names = append(names, t.Node)

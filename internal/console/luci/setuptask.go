@@ -3,6 +3,7 @@
 //
 // A setup is a stored task with steps. All but the last one prepare the machine; ricci runs them as one batch, which
 // survives a reboot. The last step is the join. A peer is a node that luci is connected to.
+// A job is the goroutine that works on a task; j.begin notes which step it has reached.
 
 package luci
 
@@ -101,23 +102,27 @@ func (j *job) awaitTurn(ctx context.Context) error {
 
 // makeMember creates the cluster on a node, or has that node join it.
 func (j *job) makeMember(ctx context.Context, p *peer) error {
-	o, dialog := j.task.Setup, rpc.Dialog{User: j.task.User, Progress: j.progress}
-	node := nodesetup.NewNode{Node: p.Name, OpenFirewall: o.OpenFirewall}
-	by, err := j.chooseInviter()
+	options, dialog := j.task.Setup, rpc.Dialog{User: j.task.User, Progress: j.progress}
+	node := nodesetup.NewNode{Node: p.Name, OpenFirewall: options.OpenFirewall}
+	inviter, err := j.chooseInviter()
 	if err != nil {
 		return err
 	}
-	if by.Name == p.Name {
+	if inviter.Name == p.Name { // The node is the founder.
 		_, err := nodesetup.Init.Run(ctx, p.client, nodesetup.InitRequest{NewNode: node, Cluster: j.c.name}, dialog)
 		return err
 	}
-	ticket, err := invitation.Invite.Run(ctx, by.client, invitation.Terms{
-		Node: p.Name, From: "any", Secret: true, ValidSeconds: nodesetup.Limit.Seconds(), Force: o.Force}, dialog)
+	// The token goes from one ricci to the other, and never onto a command line, which is what Secret stands for.
+	ticket, err := invitation.Invite.Run(ctx, inviter.client, invitation.Terms{
+		Node: p.Name, From: "any", Secret: true, ValidSeconds: nodesetup.Limit.Seconds(), Force: options.Force,
+	}, dialog)
 	if err != nil {
-		return fmt.Errorf("node %s cannot invite it: %w", by.Name, err)
+		return fmt.Errorf("node %s cannot invite it: %w", inviter.Name, err)
 	}
 	_, err = invitation.Join.Run(ctx, p.client, invitation.JoinRequest{
-		NewNode: node, Particulars: o.Particulars, Host: ticket.Host, RicciHost: by.Host, Token: ticket.Token}, dialog)
+		NewNode: node, Particulars: options.Particulars, Host: ticket.Host, RicciHost: inviter.Host,
+		Token: ticket.Token,
+	}, dialog)
 	return err
 }
 
@@ -142,7 +147,7 @@ func (j *job) chooseInviter() (*peer, error) {
 		}
 	})
 	if p := state.peer(founder); p != nil {
-		return p, err
+		return p, err // A founder that could not be stored must not create the cluster.
 	}
 	// Without a founder, err does not matter, because no node creates a cluster on this path.
 	for _, p := range state.peers { // A node that is already in cluster.conf can be invited without quorum.

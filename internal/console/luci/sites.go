@@ -1,3 +1,6 @@
+// This file groups and sorts nodes by site. A site is a set of nodes that can be lost at once. It has the name that
+// cluster.conf gives it, or else that of the host whose guests the nodes are.
+
 package luci
 
 import (
@@ -37,7 +40,8 @@ func indexOfNode(all []config.Node, name string) int {
 	return slices.IndexFunc(all, func(n config.Node) bool { return n.Name == name })
 }
 
-// sortBySite puts the columns of the matrix of a configuration into the order of siteGroups.
+// sortBySite puts the columns of a matrix into the order of siteGroups. The matrix has a column for each node of conf,
+// and a row for each service.
 func sortBySite(m *explain.Matrix, conf *config.Config) {
 	var nodes []config.Node
 	for _, g := range siteGroups(conf) {
@@ -55,7 +59,8 @@ func sortBySite(m *explain.Matrix, conf *config.Config) {
 	})
 	m.Columns = permuted(m.Columns, order)
 	for i, row := range m.Rows {
-		m.Rows[i].Cells = permuted(row.Cells, order) // Rows share their cells.
+		// Several rows can share one list of cells, so it must not be sorted in place.
+		m.Rows[i].Cells = permuted(row.Cells, order)
 	}
 }
 

@@ -1,6 +1,9 @@
 // This file combines what the nodes of a cluster report into a snapshot, from which pages are made. A peer is a node
 // that luci watches through its ricci. The contact is the peer whose view of the cluster luci shows. The snapshot has
 // the problems that the cluster reports, and those that only luci can see, such as a node that it cannot reach.
+//
+// A level is the colour of a badge: good, busy (a warning), bad, unknown, or idle (neutral). A node's status has
+// Member set if the cluster runs on that node, so s.status.Member says that it runs on the contact.
 
 package luci
 
@@ -30,10 +33,11 @@ type snapshot struct {
 	confKey string
 	// refused describes a cluster.conf that luci has refused for its size.
 	refused refusedConf
-	peers   []*peer
+	// peers are copies whose statuses lack the lists of nodes, services and problems, to save memory.
+	peers []*peer
 	// contact is the node with the best view, which gets luci's questions. It is nil if none answers.
 	contact *peer
-	// status is the view of that node, or an empty one.
+	// status is the complete view of that node, or an empty one.
 	status   *status.Status
 	services map[string]statuspage.ServiceRow
 	tasks    []task
@@ -66,7 +70,7 @@ func (s summary) Health() string {
 // names commands. The cluster's overview has buttons for that.
 func (s summary) Worst(n int) (out []notice) {
 	for i, x := range s.Incidents {
-		if i == n && len(s.Incidents) > n+1 {
+		if i == n && len(s.Incidents) > n+1 { // A single further incident takes no more room than its count.
 			return append(out, notice{idle, fmt.Sprintf("and %d more", len(s.Incidents)-n)})
 		}
 		out = append(out, notice{x.Level, x.What})
@@ -142,7 +146,15 @@ func (s *snapshot) summarize(name string) {
 			withoutFencing = append(withoutFencing, n.Name)
 		}
 	}
-	// The cluster reports missing fencing only while its daemons run, so luci does it for a stopped one.
+	s.reportMissingFencing(withoutFencing)
+	// So far, s.Problems has only luci's own problems. groupProblems needs them apart from those of the cluster.
+	s.groupProblems(s.Problems)
+	s.adoptProblems()
+}
+
+// reportMissingFencing adds one problem for all nodes that cannot be fenced. Its buttons lead to the first of them.
+// The cluster reports missing fencing only while its daemons run, so luci does it for a stopped one.
+func (s *snapshot) reportMissingFencing(withoutFencing []string) {
 	isSetUp := s.conf.Version > 0 && !s.settingUp("")
 	unreported := len(withoutFencing) > 0 && s.countProblems(statuspage.KindFencingMissing) == 0
 	if isSetUp && unreported {
@@ -150,8 +162,6 @@ func (s *snapshot) summarize(name string) {
 			"There is no fencing for %s, so services cannot fail over from there. "+
 				"Add a fence device, then a fence method on each node's page.", list(withoutFencing))
 	}
-	s.groupProblems(s.Problems)
-	s.adoptProblems()
 }
 
 // adoptProblems puts the problems that the cluster reports before luci's own of the same level.
@@ -283,6 +293,7 @@ func (s *snapshot) source() *peer {
 	return best
 }
 
+// node returns what the contact says about a node. It is the zero value if the contact says nothing about it.
 func (s *snapshot) node(name string) statuspage.Node {
 	for _, n := range s.status.Nodes {
 		if n.Name == name {
@@ -319,18 +330,20 @@ func (s *snapshot) nodeState(name string) cell {
 		return cell{Level: busy, Text: "Standby"}
 	case s.member(name):
 		return cell{Level: levelOf(n.Level), Text: "Online"}
-	case n.State != "":
+	case n.State != "": // The contact knows the node, and says that it is not a member.
 		return cell{
 			Level: bad, Text: "Offline",
 			Note: labelOf([]option{{"victim", "not fenced yet"}, {"off", "fenced"}, {"left", "left cleanly"}},
 				n.Fencing),
 		}
-	case p != nil && p.status != nil:
+	case p != nil && p.status != nil: // The node answers luci, but no running cluster reports on it.
 		return cell{Level: bad, Text: "Offline"}
 	}
 	return cell{Level: unknown, Text: "Status unknown"}
 }
 
+// serviceState returns the badge of a service. Its note is the first of these that exists: why the service has
+// trouble, its flags, what a lossless failover would do, and where its primary is.
 func (s *snapshot) serviceState(name string) cell {
 	v, known := s.services[name]
 	c := cell{Level: levelOf(v.Level), Text: capital(v.State), Note: strings.Join(v.Flags, ", ")}

@@ -39,6 +39,7 @@ func onlyHTTP1() *http.Protocols {
 // and Host to what the client has used, and tells the Room whom the connection serves.
 func (s *Server) classifyConnection(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		// WithContext makes a copy, because a handler must not change the request that it gets.
 		r := signIn{&request{Request: req.WithContext(req.Context()), s: s}}
 		scheme := r.applyProxyHeaders()
 		place := r.Context().Value(placeKey{}).(*gate.Conn)
@@ -64,9 +65,11 @@ func (r signIn) applyProxyHeaders() (scheme string) {
 	if !r.s.Proxies.Has(peer) {
 		return "https"
 	}
-	if client := r.s.Proxies.Client(peer, r.Header.Values("X-Forwarded-For")); client != peer {
-		r.RemoteAddr = netip.AddrPortFrom(client, 0).String()
+	sender := r.s.Proxies.Client(peer, r.Header.Values("X-Forwarded-For"))
+	if sender != peer {
+		r.RemoteAddr = netip.AddrPortFrom(sender, 0).String()
 	}
+	// A proxy appends its value to a header. Only the last one is from the trusted proxy; the client may forge others.
 	last := func(header, otherwise string) string {
 		all := strings.Join(r.Header.Values(header), ",")
 		if value := strings.TrimSpace(all[strings.LastIndexByte(all, ',')+1:]); value != "" {
@@ -90,8 +93,9 @@ func (r signIn) loginName() string {
 }
 
 const (
-	// strangersHashing and knownHashing are how many passwords are checked at a time. A check
-	// takes a processor for a quarter of a second, so strangers leave the second one to the pages.
+	// strangersHashing and knownHashing are how many passwords are checked at a time, for strangers and for known
+	// browsers. A check takes a processor for a quarter of a second. Strangers get only one, so that a machine with
+	// two has the other for the pages.
 	strangersHashing = 1
 	knownHashing     = 2
 	// hashingLimit bounds the wait for a turn.

@@ -25,8 +25,10 @@ type task struct {
 	Batch int       `json:"batch"`
 	Began time.Time `json:"began"`
 	Steps []string  `json:"steps"`
-	Step  int       `json:"step"`
-	Error string    `json:"error,omitempty"`
+	// Step is the index in Steps of the step that is running, or has failed.
+	Step int `json:"step"`
+	// Error is "" while the task runs. A task that succeeds is dropped.
+	Error string `json:"error,omitempty"`
 	// Note says what a long step is doing.
 	Note string `json:"note,omitempty"`
 	// Again is nil in a task that cannot be tried again, and in one that has a Setup.
@@ -49,11 +51,13 @@ type again struct {
 }
 
 const (
-	// taskLimit is enough to install packages (an hour) and to reboot.
+	// taskLimit bounds the wait for the ricci batch of a setup. It is enough to install packages (an hour) and to
+	// reboot.
 	taskLimit = 90 * time.Minute
-	// firstPoll grows up to retryPause.
+	// firstPoll is the first pause between two questions about that batch. The pauses grow up to retryPause.
 	firstPoll = 50 * time.Millisecond
-	maxTasks  = 100
+	// maxTasks bounds the running and failed tasks of one cluster.
+	maxTasks = 100
 )
 
 // addTask adds t. A node has at most one setup: a new one replaces one that has failed, and is refused while another
@@ -92,7 +96,7 @@ type shownTask struct {
 func (r taskList) shownTasks() (all []shownTask) {
 	for _, t := range r.scope.state.tasks {
 		shown := shownTask{task: t}
-		if t.unfinished() {
+		if t.unfinished() { // This is a setup that has failed.
 			shown.Buttons = r.buttons.setupButtons(t)
 		} else if t.Error != "" {
 			shown.Buttons = r.tryAgainButton(t)
@@ -107,6 +111,8 @@ func (r taskList) shownTasks() (all []shownTask) {
 	return all
 }
 
+// tryAgainButton returns the button that sends the request of a failed task again. It returns nil if there is no such
+// request, or if the user may not run all the services that it concerns.
 func (r taskList) tryAgainButton(t task) []button {
 	if t.Again == nil {
 		return nil
@@ -115,7 +121,9 @@ func (r taskList) tryAgainButton(t task) []button {
 		return nil
 	}
 	query := append(slices.Clone(t.Again.Query), "again", t.ID)
-	for _, name := range t.Again.Services[min(t.Step, len(t.Again.Services)):] {
+	// Services is empty if the steps are not about services, so Step may be beyond its end.
+	remaining := t.Again.Services[min(t.Step, len(t.Again.Services)):]
+	for _, name := range remaining {
 		if !r.scope.mayRunService(name) {
 			return nil
 		}
@@ -126,6 +134,7 @@ func (r taskList) tryAgainButton(t task) []button {
 
 func (r taskList) mayDismiss(t task) bool { return t.User == r.user.Name || r.may(access.RunNodes) }
 
+// dismissTask drops the failed task that the request names. It does nothing if that task is gone or still running.
 func (r taskList) dismissTask() error {
 	for _, t := range r.scope.state.tasks {
 		if t.ID != r.FormValue("task") || t.Error == "" {
@@ -133,7 +142,7 @@ func (r taskList) dismissTask() error {
 		}
 		r.action = "Dismiss: " + t.Title
 		if t.Setup != nil {
-			return r.scope.giveUpNode(t)
+			return r.scope.giveUpNode(t) // It checks its own permission, and writes the audit log.
 		}
 		if !r.mayDismiss(t) {
 			return errForbidden
@@ -153,7 +162,7 @@ func (r *clusterScope) back(tab string) string {
 	return localPath(cmp.Or(r.FormValue("back"), r.url(tab)))
 }
 
-// selected returns the name in the address, or else the ticked rows. All must exist.
+// selected returns the names in the address, or else those of the ticked rows, sorted. All must exist.
 func (r *clusterScope) selected(exists func(name string) bool) ([]string, error) {
 	names := r.URL.Query()["name"]
 	if names == nil {

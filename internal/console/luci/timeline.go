@@ -1,5 +1,8 @@
 // This file has the page Timeline, which shows the cluster's events as a diagram and as a list. The diagram has a
 // row (lane) for each node, and a column for each moment. Related events are folded into one entry, shown as a mark.
+//
+// Three types sound alike. A status.Mark is a single event, and a status.Entry is one or more of them folded together.
+// A mark is either of these, made ready for the template.
 
 package luci
 
@@ -38,6 +41,7 @@ type mark struct {
 
 // moment is a column of the timeline: events of one kind that happened together.
 type moment struct {
+	// Time and After are the heading. After is the time since the previous moment, or else the day.
 	Time, After string
 	Marks       map[string][]mark // by lane
 	kind        status.MarkKind
@@ -78,7 +82,7 @@ func (r overviewPages) timelinePage() error {
 			marks[i].ID += "x"
 		}
 		ids[marks[i].ID] = true
-		if e.Version > 0 {
+		if e.Version > 0 { // The event is a new version of cluster.conf.
 			marks[i].Href = r.scope.link("versions", strconv.Itoa(e.Version)).Href
 		}
 	}
@@ -89,6 +93,7 @@ func (r overviewPages) timelinePage() error {
 	return r.show(p)
 }
 
+// plainMark returns the mark for one event, without an ID.
 func plainMark(e status.Mark) mark {
 	at := e.Time.Local()
 	if e.Version > 0 {
@@ -101,7 +106,8 @@ func plainMark(e status.Mark) mark {
 	}
 }
 
-// entryMark takes the ID from the entry's first event, so that it stays while others are added.
+// entryMark returns the mark for an entry, which has at least one event. The ID comes from the oldest event, so that
+// it stays the same while later ones are folded in.
 func entryMark(e status.Entry) mark {
 	m, first := plainMark(e.Mark), e.Marks[0]
 	m.ID = elementID(fmt.Sprint(first.Time.UnixMilli(), first.Node, first.Text))
@@ -110,7 +116,7 @@ func entryMark(e status.Entry) mark {
 		return m
 	}
 	for _, one := range slices.Backward(e.Marks) {
-		if one.Why == e.Why {
+		if one.Why == e.Why { // The entry shows this reason already.
 			one.Why = ""
 		}
 		m.Folded = append(m.Folded, plainMark(one))
@@ -148,7 +154,7 @@ func (r overviewPages) nodeLanes(entries []status.Entry, marks []mark) (lanes []
 // without a lane go into clusterLane.
 func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []string, moments []*moment) {
 	lanes = r.nodeLanes(entries, marks)
-	last := &moment{}
+	last := &moment{} // Its time is zero, so the gap before the first mark is far more than an hour.
 	for i, m := range marks {
 		e := entries[i]
 		gap := e.Time.Sub(last.began)
@@ -169,7 +175,7 @@ func (r overviewPages) diagram(entries []status.Entry, marks []mark) (lanes []st
 		if m.Lane != clusterLane && !slices.Contains(lanes, m.Lane) {
 			m.Subject, m.Lane = cmp.Or(m.Subject, m.Lane), clusterLane
 		}
-		if !slices.Contains(lanes, m.Lane) {
+		if !slices.Contains(lanes, m.Lane) { // This adds clusterLane when it gets its first mark.
 			lanes = append(lanes, m.Lane)
 		}
 		last.Marks[m.Lane] = append(last.Marks[m.Lane], m)

@@ -1,6 +1,9 @@
 // This file has the tokens of the API: how they are made, checked and ended. A token has no rights of its own:
 // each request gets those that its user has at that moment, or fewer if the token is limited to a role. A token can
 // make another token; it is then the parent, and its child ends with it.
+//
+// A user's origin is who confirms the user: luci's own password file, the system, or a provider of OpenID Connect.
+// admit sets the origin and the groups of a user, and refuses one who may not be logged in.
 
 package luci
 
@@ -61,9 +64,9 @@ type token struct {
 	Stamp string `json:"stamp,omitempty"`
 }
 
-// tokenState is what luci remembers of tokens until it ends.
+// tokenState is what luci keeps in memory about tokens. A restart loses it.
 type tokenState struct {
-	// mu guards uses. It is also held while a secret is checked, and while a token is counted and saved. To end a
+	// mu guards uses. It is also held while a secret is checked, and while a token is counted and saved. Ending a
 	// token needs no lock, because that only removes its file.
 	mu sync.Mutex
 	// uses are by ID.
@@ -84,6 +87,7 @@ type checkedAccount struct {
 	answeredAt, askedAt time.Time
 }
 
+// token reads the file of a token. It returns fs.ErrNotExist also for an ID that no token can have.
 func (s *accountStore) token(id string) (*token, error) {
 	t := &token{}
 	if len(id) != tokenIDLength || checkName("token", id) != nil {
@@ -130,7 +134,8 @@ func (s *accountStore) pruneTokens() (all []*token) {
 			all = append(all, t)
 		}
 	}
-	// A parent goes first. If it is removed below, its children then end in the same pass.
+	// A parent goes first, even if its child was made in the same second, because its own Parent is "". If it is
+	// removed below, its children then end in the same pass.
 	slices.SortStableFunc(all, func(a, b *token) int {
 		return cmp.Or(a.Created.Compare(b.Created), cmp.Compare(a.Parent, b.Parent))
 	})
@@ -194,7 +199,7 @@ func (s *accountStore) newToken(
 }
 
 // bearerToken returns the token whose secret the request has. Wrong ones are limited as wrong passwords are. The
-// address from which a token has last worked counts as a known browser does, so strangers cannot lock it out.
+// address from which a token has last worked has a separate limit, so strangers cannot lock the token out.
 func (r signIn) bearerToken() (*token, error) {
 	scheme, secret, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
@@ -209,7 +214,7 @@ func (r signIn) bearerToken() (*token, error) {
 	defer state.mu.Unlock()
 	attempt := gate.Attempt{Account: "token " + id, From: from}
 	if use, used := state.uses[id]; used && use.from == from {
-		attempt.Client = "token " + id
+		attempt.Client = "token " + id // A known client has its own budget of guesses.
 	}
 	guess := r.s.guesses.Begin(attempt, r.s.now())
 	if guess == nil {
@@ -228,7 +233,8 @@ func (r signIn) bearerToken() (*token, error) {
 	return t, nil
 }
 
-// identifyByToken is identify for the API. It never looks at a cookie.
+// identifyByToken sets the user of a request to the API, with a login that lasts for this request. It never looks at a
+// cookie.
 func (r signIn) identifyByToken() error {
 	t, err := r.bearerToken()
 	if err != nil {
@@ -262,10 +268,10 @@ func (r signIn) identifyByToken() error {
 // originOf returns who confirms the user of a token, and what they know of the account now. For a user of OpenID
 // Connect it takes that from a login in a browser, and keeps that login from expiring as idle.
 func (s *accountStore) originOf(ctx context.Context, u *user) (*origin, error) {
-	if u.Hash != nil {
+	if u.Hash != nil { // luci stores the user's password.
 		return &origin{by: byLuci}, nil
 	}
-	if takesPassword(u.Name) {
+	if takesPassword(u.Name) { // The name is not one of OpenID Connect.
 		account, err := s.recentAccount(ctx, u.Name)
 		return &origin{by: bySystem, groupKind: systemGroup, account: account}, err
 	}
@@ -288,7 +294,7 @@ func (s *accountStore) recentAccount(ctx context.Context, name string) (Account,
 	state := &s.tokens
 	state.asking.Lock()
 	defer state.asking.Unlock()
-	known := state.accounts[name]
+	known := state.accounts[name] // For a new name, both times are zero, and so count as long ago.
 	if s.now().Sub(known.askedAt) >= recheckInterval {
 		ctx, cancel := context.WithTimeout(ctx, recheckLimit)
 		defer cancel()

@@ -1,3 +1,11 @@
+// This file hands a new cluster.conf to the cluster. There are two ways:
+//   - In a running cluster, one member carries out the change as a transaction, like "haobox config apply". It runs
+//     the preflight (a test on all nodes), activates the file, and rolls back after a failure. luci only follows this
+//     as a task: background work that pages show, and that is stored so that it survives a restart of luci.
+//   - In a stopped cluster, luci stores the file on each node itself.
+//
+// Pending changes are the edits that a user has prepared in luci, but has not applied yet.
+
 package luci
 
 import (
@@ -17,14 +25,6 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file hands a new cluster.conf to the cluster. There are two ways:
-//   - In a running cluster, one member carries out the change as a transaction, like "haobox config apply". It runs
-//     the preflight (a test on all nodes), activates the file, and rolls back after a failure. luci only follows this
-//     as a task: background work that pages show, and that is stored so that it survives a restart of luci.
-//   - In a stopped cluster, luci stores the file on each node itself.
-//
-// Pending changes are the edits that a user has prepared in luci, but has not applied yet.
-
 // basis is the configuration on which a change builds, and the node that is to get the change.
 type basis struct {
 	doc  *xmldoc.Document
@@ -36,12 +36,12 @@ type basis struct {
 // basis reads the present configuration from a node, because luci's own copy may be out of date.
 func (c *cluster) basis(ctx context.Context) (b basis, err error) {
 	state := c.snapshot()
-	if !state.status.Member {
+	if !state.status.Member { // No node that answers is a member. Take the one with the newest file.
 		b.node, b.stopped = state.source(), true
 		b.doc, err = c.fileOf(ctx, b.node)
 		return b, err
 	}
-	b.node = state.contact
+	b.node = state.contact // state.status comes from this node, so it is not nil here.
 	const activeVersion = 0
 	b.doc, err = b.node.config(ctx, activeVersion)
 	if err != nil {
@@ -108,7 +108,7 @@ func (c *cluster) concludeChange(t task, result error) {
 func (c *cluster) endInheritedTask(t task) {
 	ctx, cancel := context.WithTimeout(c.ctx, checkLimit)
 	defer cancel()
-	for t.Transaction != nil {
+	for t.Transaction != nil { // Any other task has nothing to wait for.
 		_, change := c.changes.peek()
 		if contentSum(c.snapshot().conf.Doc) == t.Transaction.Sum || !c.s.await(ctx, change, checkLimit) {
 			break
@@ -140,7 +140,7 @@ func (rec *record) markPendingFailed(user string, ids []string) {
 	}
 }
 
-// These limits of the wait for a transaction are ours. The task goes on afterwards.
+// These limits of the wait for a transaction are our choice. The task goes on afterwards.
 const (
 	// pageWait stays below the 60 s for which reverse proxies wait by default.
 	pageWait = 45 * time.Second
@@ -158,10 +158,12 @@ type submission struct {
 	options api.ApplyOptions
 	// changes are the IDs of the pending changes that next is made of.
 	changes []string
-	wait    time.Duration
+	// wait is how long the request waits for the result.
+	wait time.Duration
 }
 
-// submit makes a configuration that of the cluster. With a refusal, the Change still says what was asked for.
+// submit applies s.next to the cluster. It returns errStillRunning if that takes longer than s.wait. If the cluster
+// refuses, the Change still says what was asked for.
 func (r configChanges) submit(s submission) (api.Change, error) {
 	if s.stopped {
 		return r.storeOnNodes(s)
@@ -219,12 +221,13 @@ func (c *cluster) nextVersion(b basis, next *xmldoc.Document) int {
 //  2. From then on the change counts as applied. The other nodes get the file, and a failure there is only a note.
 func (r configChanges) storeOnNodes(s submission) (api.Change, error) {
 	doc := s.next.Clone()
-	if s.next != s.doc { // A sync submits the present document itself, which keeps its version.
+	// To give the present file to the nodes that lack it, the caller passes s.doc itself. That keeps its version.
+	if s.next != s.doc {
 		config.SetVersion(doc, r.scope.c.nextVersion(s.basis, doc))
 	}
 	change := api.Change{Changed: true, Version: config.VersionOf(doc)}
 	file := clusterops.XMLOf(doc)
-	const anyNotNewer = 0
+	const anyNotNewer = 0 // With this for replaces, a node may have any version that is not newer than the file.
 	store := func(p *peer, replaces int) error {
 		in := clusterops.StoreRequest{XML: file, Replaces: replaces}
 		_, err := clusterops.StoreConfig.Call(r.Context(), p.client, in)

@@ -1,5 +1,8 @@
 // This file has the page Trust, which lists the certificates and keys that give access to the nodes, and revokes them.
 // It also wipes nodes that were removed: it deletes the cluster's secrets there.
+//
+// A peer is a node that luci is connected to. Its method reachable returns an error, or nil if the peer can be asked;
+// it also accepts a nil peer. r.failure is the outcome of the request for the audit log.
 
 package luci
 
@@ -36,6 +39,7 @@ func (r nodeEnrollment) trusts() (all []trust.Trust, silent []notice) {
 	return all, silent
 }
 
+// ownID is the ID of the certificate that luci shows to the nodes.
 func (r nodeEnrollment) ownID() string { return trust.ID(r.s.Certificate.Certificate[0]) }
 
 func (r memberPages) trustPage() error {
@@ -114,11 +118,11 @@ func (s *snapshot) revoker(names []string) (fallback *peer) {
 // It returns an error only if that first call fails. What is left undone after it goes into r.failure.
 func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 	state := r.scope.c.snapshot()
-	first := state.revoker(by)
-	if first == nil {
+	revoker := state.revoker(by)
+	if revoker == nil {
 		return errNoNode
 	}
-	report, err := clustertrust.Revoke.Call(context.WithoutCancel(r.Context()), first.client,
+	report, err := clustertrust.Revoke.Call(context.WithoutCancel(r.Context()), revoker.client,
 		trust.RevocationRequest{IDs: ids, Nodes: nodes, Keep: r.ownID()})
 	if err != nil {
 		return err
@@ -139,7 +143,7 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 	}
 	for _, text := range report.Left {
 		r.failure = errors.New(text)
-		r.notify(bad, "Left to do on %s: %s.", first.Name, text)
+		r.notify(bad, "Left to do on %s: %s.", revoker.Name, text)
 	}
 	if complete {
 		r.notify(good, "The trust was revoked on all nodes.")
@@ -160,7 +164,8 @@ func (r nodeEnrollment) revoke(by, ids, nodes []string) error {
 //  3. End that trust. This is tried even after a failure, unless the node is known to be silent.
 func (r nodeEnrollment) wipe(name string) (ids []string) {
 	var report trust.Report
-	p, err := r.scope.state.peer(name), error(errNotConnected)
+	var err error = errNotConnected
+	p := r.scope.state.peer(name)
 	if p != nil {
 		ids = []string{p.Fingerprint}
 		err = p.client.Run(r.Context(), client.StopNode())
@@ -180,6 +185,7 @@ func (r nodeEnrollment) wipe(name string) (ids []string) {
 	for _, text := range report.Left {
 		r.notify(busy, "Left to do on %s: %s.", name, text)
 	}
+	// A removed node is not trusted, so only a few well-formed IDs are taken from its report.
 	for _, t := range report.Trusts[:min(len(report.Trusts), truststore.MaxHeld)] {
 		if trust.IsID(t.ID) {
 			ids = append(ids, t.ID)
@@ -191,6 +197,7 @@ func (r nodeEnrollment) wipe(name string) (ids []string) {
 // revokeDeletedNodes wipes deleted nodes, and has those that stay revoke them.
 func (r nodeEnrollment) revokeDeletedNodes(names []string) {
 	ids := make([][]string, len(names))
+	// wipe reports its own failures, so there are no errors to collect.
 	parallel.Run(len(names), func(i int) error { ids[i] = r.wipe(names[i]); return nil })
 	stay := slices.DeleteFunc(nodeNames(r.scope.state.conf.Doc), func(name string) bool {
 		return slices.Contains(names, name)
@@ -210,8 +217,8 @@ func (r nodeEnrollment) revokeDeletedNodes(names []string) {
 func (r nodeEnrollment) endOwnTrust() {
 	peers := r.scope.state.peers
 	// If luci cannot reach a node, the others must pass the end of the trust on to it.
-	away := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
-	parallel.Run(len(peers), func(i int) error { r.scope.endTrustOn(peers[i], away); return nil })
+	someAreSilent := slices.ContainsFunc(peers, func(p *peer) bool { return p.status == nil })
+	parallel.Run(len(peers), func(i int) error { r.scope.endTrustOn(peers[i], someAreSilent); return nil })
 }
 
 // onlyThisNode is a value for everywhere: the node does not pass the end of the trust on to the others.

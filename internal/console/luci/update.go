@@ -1,3 +1,6 @@
+// This file sends a live page, which is one that updates itself, as its difference from the one that the browser has.
+// The unit is a line of HTML, so a template gives each thing that changes by itself a line of its own.
+
 package luci
 
 import (
@@ -15,9 +18,6 @@ import (
 	"sync"
 )
 
-// This file sends a live page as its difference from the one that the browser has. The unit is a line of HTML,
-// so a template gives each thing that changes by itself a line of its own.
-
 // updateHeader marks the request of a page that updates itself. It holds the tag of the last update, or any other
 // word for none.
 const updateHeader = "Luci-Update"
@@ -25,7 +25,8 @@ const updateHeader = "Luci-Update"
 // update is the answer to such a request. luci.js joins its parts, and has the new page.
 type update struct {
 	Tag string `json:"tag"`
-	// Parts holds new texts, and ranges of lines of the old page: the first one, and the one after the last.
+	// Parts are the pieces of the new page, in order. A string is new text. A [2]int is a range of lines to copy from
+	// the old page: the first one, and the one after the last.
 	Parts []any `json:"parts"`
 }
 
@@ -51,7 +52,7 @@ type sentPage struct {
 
 var lineSeed = maphash.MakeSeed()
 
-// exchange remembers a page in place of the one with the tag known, and returns that one, or nil.
+// exchange remembers p in place of the page with the tag known. It returns the checksums of that page, or nil.
 func (s *sentPages) exchange(known string, p sentPage) (old []uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,7 +74,7 @@ func (s *sentPages) exchange(known string, p sentPage) (old []uint64) {
 // update returns a page for the browser that has the one with the tag known.
 func (s *sentPages) update(known string, html []byte) update {
 	u := update{Tag: rand.Text()}
-	if bytes.Count(html, []byte("\n")) > maxLinesOfPage {
+	if bytes.Count(html, []byte("\n")) > maxLinesOfPage { // Such a page is sent whole, and is not remembered.
 		u.Parts = []any{string(html)}
 		return u
 	}
@@ -83,26 +84,38 @@ func (s *sentPages) update(known string, html []byte) update {
 		sums[i] = maphash.Bytes(lineSeed, line)
 	}
 	old := s.exchange(known, sentPage{u.Tag, sums})
-	where := make(map[uint64]int, len(old)) // counts from 1
+	u.Parts = pageParts(lines, sums, old)
+	return u
+}
+
+// pageParts returns update.Parts for a page. sums has the checksum of each of its lines, and old has those of the page
+// in the browser. Lines with the same checksum count as equal.
+func pageParts(lines [][]byte, sums, old []uint64) (parts []any) {
+	oldIndex := make(map[uint64]int, len(old)) // If a line occurs several times, any of its places will do.
 	for i, sum := range old {
-		where[sum] = i + 1
+		oldIndex[sum] = i
+	}
+	isNew := func(i int) bool {
+		_, ok := oldIndex[sums[i]]
+		return !ok
 	}
 	for i := 0; i < len(lines); {
-		first := i
-		if from := where[sums[i]] - 1; from >= 0 {
-			end := min(len(lines), first+len(old)-from) // One of the two pages ends there.
-			for i < end && old[from+i-first] == sums[i] {
+		if from, ok := oldIndex[sums[i]]; ok { // Copy old lines for as long as the two pages agree.
+			to := from
+			for i < len(lines) && to < len(old) && old[to] == sums[i] {
 				i++
+				to++
 			}
-			u.Parts = append(u.Parts, [2]int{from, from + i - first})
+			parts = append(parts, [2]int{from, to})
 			continue
 		}
-		for i < len(lines) && where[sums[i]] == 0 {
+		first := i
+		for i < len(lines) && isNew(i) {
 			i++
 		}
-		u.Parts = append(u.Parts, string(bytes.Join(lines[first:i], nil)))
+		parts = append(parts, string(bytes.Join(lines[first:i], nil)))
 	}
-	return u
+	return parts
 }
 
 // elementID returns an id for the element that shows something. With it, luci.js moves the element if it gets another

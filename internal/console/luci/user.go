@@ -66,10 +66,11 @@ type user struct {
 	// Rounds is not 0 if the password was set in FIPS mode. Hash is then from PBKDF2, with so many rounds.
 	Rounds int `json:"pbkdf2_rounds,omitempty"`
 
-	// origin and groups belong to one login. accountStore.admit sets them.
+	// origin is who has confirmed the user of a login, and groups has the records of the user's groups. They are not
+	// stored; accountStore.admit sets them.
 	origin *origin
 	groups []*user
-	// limit is that of the request's token: a role, or "".
+	// limit is the role to which the request's API token is restricted, or "".
 	limit string
 }
 
@@ -82,7 +83,7 @@ const minSalt = 16
 // hashCost is scrypt's N. Only tests change it: a hash takes seconds under the race detector.
 var hashCost = 1 << 14
 
-// hashPassword takes 16 MiB. The parameters are from OWASP's password storage guide.
+// hashPassword takes 16 MiB. The parameters r=8 and p=5 are from OWASP's password storage guide. A hash has 32 bytes.
 func hashPassword(password, salt string) []byte {
 	return must(scrypt.Key([]byte(password), []byte(salt), hashCost, 8, 5, 32))
 }
@@ -105,7 +106,7 @@ func (u *user) hash(password string) []byte {
 		rounds = newRounds()
 	}
 	if len(salt) < minSalt && fips140.Enforced() {
-		salt = rand.Text() // No hash fits then.
+		salt = rand.Text() // A short salt would cause a panic in this mode. With a random one, no password matches.
 	}
 	if rounds > 0 {
 		return must(pbkdf2.Key(sha256.New, password, []byte(salt), rounds, sha256.Size))
@@ -120,6 +121,7 @@ func (u *user) setPassword(password string) error {
 	if len([]rune(password)) < minPassword {
 		return fmt.Errorf("the password is too short: use at least %d characters", minPassword)
 	}
+	// A user with a password of luci no longer depends on a group.
 	u.Salt, u.Rounds, u.Member = rand.Text(), newRounds(), false
 	u.Hash = u.hash(password)
 	return nil
@@ -142,7 +144,8 @@ func checkName(what, name string) error {
 	return nil
 }
 
-// user returns fs.ErrNotExist for a user whom nobody has added.
+// user reads the record of a user or a group. It returns fs.ErrNotExist if nobody has added it. Even with an error,
+// the result is not nil.
 func (s *accountStore) user(name string) (*user, error) {
 	u := &user{Name: name, Clusters: map[string][]access.Permission{}}
 	err := s.load("users", name, u)
@@ -187,6 +190,7 @@ func (s *accountStore) SetPassword(name, password string, admin bool) error {
 		}
 		return u.setPassword(password)
 	}
+	// command writes the audit log. Its function returns the name of the cluster concerned, and here there is none.
 	return s.command(fmt.Sprintf("Set the password of %s (make administrator: %t)", name, admin),
 		func() (string, error) {
 			return "", s.updateUser(name, addIfMissing, change)

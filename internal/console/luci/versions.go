@@ -1,3 +1,6 @@
+// This file shows the history of cluster.conf, and restores old versions (revisions). The nodes keep that history.
+// luci stores only the file that it has seen last. The contact is the node to which luci puts its questions.
+
 package luci
 
 import (
@@ -17,15 +20,13 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// This file shows the history of cluster.conf, and restores old versions (revisions). The nodes keep that history.
-// luci stores only the file that it has seen last. The contact is the node to which luci puts its questions.
-
 // lastSeen is the cluster.conf that luci has seen last. Pages show it until a node answers.
 type lastSeen struct {
 	Text string `json:"text"`
 }
 
-// lastSeenFolder has the file under the number of its version.
+// lastSeenFolder returns the folder for a cluster's lastSeen. The file there is named after its version. A second one
+// exists only until saveLastSeen has removed the previous one.
 func lastSeenFolder(cluster string) string { return "versions/" + url.PathEscape(cluster) + ".d" }
 
 // readLastSeen returns the file that luci has seen last of a cluster.
@@ -76,7 +77,7 @@ func (c *cluster) forgetSeen(keep string) (err error) {
 	return err
 }
 
-// parseAnswer reads a cluster.conf that a node has sent.
+// parseAnswer reads a cluster.conf that a node has sent. err is the result of getting the text, and is passed on.
 func parseAnswer(text []byte, err error) (*xmldoc.Document, error) {
 	if err != nil {
 		return nil, err
@@ -135,6 +136,7 @@ func (r configPages) versionsPage() error {
 		p.Notices = append(p.Notices, notice{unknown, "The history cannot be read. " + r.scope.redact(sentence(err))})
 	}
 	n := r.scope.state.conf.Version
+	// The version that luci shows always gets a row, even if the history lacks it or cannot be read.
 	if n > 0 && !slices.ContainsFunc(all, func(v api.Revision) bool { return v.Version == n }) {
 		all = slices.Insert(all, 0, api.Revision{Version: n, Origin: confchange.Origin{Command: "The newest file"}})
 	}
@@ -183,9 +185,11 @@ func (r configPages) versionPage() error {
 		p.Buttons = r.ifPermitted(access.Configure, button{Label: "Restore This Version", Post: r.URL.EscapedPath()})
 	}
 	all, _ := r.scope.history() // Without it, the page has only the file.
-	if i := slices.IndexFunc(all, func(v api.Revision) bool { return v.Version < n }); i >= 0 {
-		if old, err := r.scope.revision(all[i].Version); err == nil {
-			title := fmt.Sprint("Changes Since Version ", all[i].Version)
+	// The history has the newest version first, so the first lower one is the predecessor.
+	previous := slices.IndexFunc(all, func(v api.Revision) bool { return v.Version < n })
+	if previous >= 0 {
+		if old, err := r.scope.revision(all[previous].Version); err == nil {
+			title := fmt.Sprint("Changes Since Version ", all[previous].Version)
 			p.Cards = []*card{{Title: title, Lines: confchange.Diff(old, doc)}}
 		}
 	}
@@ -194,6 +198,7 @@ func (r configPages) versionPage() error {
 	return r.show(p)
 }
 
+// restoreVersion makes an old version a pending change of the user. The cluster gets it only after Review and Apply.
 func (r configPages) restoreVersion() error {
 	n, doc, err := r.scope.namedRevision()
 	if err != nil {

@@ -53,7 +53,8 @@ type Certificate struct {
 	addresses func() []netip.Addr
 
 	mu sync.Mutex
-	// pair is in use, and text is its file. lastRefusal is the last complaint, so that strangers cannot fill the log.
+	// pair is the certificate in use, and text is the content of its file. lastRefusal is the last error about the
+	// file. It is not logged again, or each connection of a stranger would add a line to the log.
 	pair        *tls.Certificate
 	text        []byte
 	lastRefusal string
@@ -77,7 +78,7 @@ func New(env platform.Env, file, listen, names string) (*Certificate, error) {
 			return nil, fmt.Errorf("--cert-names has %q; give host names or addresses, separated by commas", name)
 		}
 	}
-	listen, _, _ = strings.Cut(listen, "%")
+	listen, _, _ = strings.Cut(listen, "%") // A certificate cannot have the zone of an IPv6 address.
 	if certifiable(listen) {
 		h.given = append(h.given, listen)
 	}
@@ -126,6 +127,8 @@ func (h *Certificate) follow(ctx context.Context, reload <-chan os.Signal) {
 // of the machine a reason for a new certificate. The addresses of services come and go, and each new certificate makes
 // browsers warn.
 func (h *Certificate) Refresh(ctx context.Context, asked bool) error {
+	// A new certificate gets all names and addresses. The present one may stay if it covers those in required, and if
+	// its first line, head, still lists the chosen names.
 	chosen, found := h.names(ctx)
 	all := slices.Concat(chosen, found)
 	for _, a := range h.addresses() {
@@ -133,18 +136,19 @@ func (h *Certificate) Refresh(ctx context.Context, asked bool) error {
 			all = append(all, a.String())
 		}
 	}
+	required := found
 	if asked {
-		found = all
+		required = all
 	}
 	head := selfMade + ", which renews it, for " + strings.Join(chosen, " ") + "\n"
 
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.lastRefusal = ""
+	h.lastRefusal = "" // Each Refresh reports a broken file again.
 	err := h.load()
-	_, noEntry := h.env.FS.Lstat(h.file) // a link that leads nowhere is the administrator's
-	needsRenewal := err == nil && h.outdated(head, found)
-	if errors.Is(noEntry, fs.ErrNotExist) || needsRenewal {
+	_, statErr := h.env.FS.Lstat(h.file) // A dangling symbolic link is the administrator's, and must not be replaced.
+	needsRenewal := err == nil && h.outdated(head, required)
+	if errors.Is(statErr, fs.ErrNotExist) || needsRenewal {
 		err = h.generate(head, all)
 		if err == nil {
 			err = h.load()
@@ -158,7 +162,7 @@ func (h *Certificate) Refresh(ctx context.Context, asked bool) error {
 // away, so a name that is not found is no reason for a new certificate.
 func (h *Certificate) names(ctx context.Context) (chosen, found []string) {
 	found = []string{"localhost", "127.0.0.1", "::1"}
-	name, _ := h.env.Hostname()
+	name, _ := h.env.Hostname() // After an error, the name is not certifiable.
 	if !certifiable(name) {
 		return h.given, found
 	}
@@ -198,6 +202,8 @@ func (h *Certificate) outdated(head string, names []string) bool {
 	return slices.ContainsFunc(names, func(name string) bool { return leaf.VerifyHostname(name) != nil })
 }
 
+// generate writes a new self-signed certificate and its key to the file, after the line head. The certificate is valid
+// from an hour ago, for browsers whose clocks are behind.
 func (h *Certificate) generate(head string, names []string) error {
 	now := h.env.Clock.Now()
 	server := transport.ServerTLS{NotBefore: now.Add(-time.Hour), NotAfter: now.Add(lifetime)}
@@ -233,7 +239,9 @@ func (h *Certificate) load() error {
 		return err
 	}
 	if h.pair != nil {
-		if end := pair.Leaf.NotAfter; h.env.Clock.Now().After(end) && end.Before(h.pair.Leaf.NotAfter) {
+		// An expired certificate is refused only if the one in use lasts longer.
+		end := pair.Leaf.NotAfter
+		if h.env.Clock.Now().After(end) && end.Before(h.pair.Leaf.NotAfter) {
 			return fmt.Errorf("it expired on %s", end.Format(time.DateOnly))
 		}
 		if !pair.Leaf.Equal(h.pair.Leaf) {
@@ -255,7 +263,9 @@ func parsePair(text []byte) (pair tls.Certificate, err error) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		blocks++
 	}
-	if begun := bytes.Count(append([]byte("\n"), text...), []byte("\n-----B")); begun > blocks {
+	// Count the lines that start like "-----BEGIN". The pattern is shorter, so it also finds one that is cut off.
+	begun := bytes.Count(append([]byte("\n"), text...), []byte("\n-----B"))
+	if begun > blocks {
 		return pair, errors.New("it is truncated or damaged")
 	}
 	pair, err = tls.X509KeyPair(text, text)
@@ -284,7 +294,7 @@ const Advice = "put certificate, chain and key into a file that luci can read, "
 func (h *Certificate) log(level slog.Level, format string, args ...any) {
 	text := fmt.Sprintf(format, args...)
 	h.env.Log.Log(context.Background(), level, text)
-	if h.env.Getenv("JOURNAL_STREAM") == "" {
+	if h.env.Getenv("JOURNAL_STREAM") == "" { // systemd sets it if the standard error goes to the journal anyway.
 		fmt.Fprintln(h.env.Stderr, text)
 	}
 }

@@ -75,17 +75,17 @@ func (o OnNode) Enable(ctx context.Context) (out Enabled, err error) {
 		return out, err
 	}
 	dir := truststore.LuciDir(o.Env.FS)
-	own, err := o.certificate(dir + "/certs/" + identity.CertFile)
+	forRicci, err := o.certificate(dir + "/certs/" + identity.CertFile)
 	if err != nil {
 		return out, err
 	}
-	shown, err := o.certificate(dir + "/certs/host.pem")
+	forBrowsers, err := o.certificate(dir + "/certs/host.pem")
 	if err != nil {
 		return out, err
 	}
-	out.Fingerprint = trust.ID(shown)
+	out.Fingerprint = trust.ID(forBrowsers)
 	o.Progress("starting ricci on all members, and having it trust this luci")
-	admissions, err := o.Admit(ctx, own)
+	admissions, err := o.Admit(ctx, forRicci)
 	if err != nil {
 		return out, err
 	}
@@ -133,7 +133,7 @@ func (o OnNode) connect(ctx context.Context, dir string, all []clustertrust.Admi
 		}
 		nodes, out.Nodes = append(nodes, n), append(out.Nodes, n.Name)
 	}
-	if nodes == nil {
+	if nodes == nil { // luci is of use with some nodes missing, but not with all of them.
 		return errors.New(strings.Join(out.Left, "; "))
 	}
 	if err := server.HandOver(ctx, out.Cluster, nodes); err != nil {
@@ -149,7 +149,7 @@ func (o OnNode) connect(ctx context.Context, dir string, all []clustertrust.Admi
 // publish finds luci's address on a node, and lets browsers through firewalld there.
 func (o OnNode) publish(ctx context.Context, node string, out *Enabled) {
 	listen := truststore.LuciOption(o.Env.FS, "listen", DefaultListen)
-	name, port, _ := net.SplitHostPort(listen) // luci has started with it.
+	name, port, _ := net.SplitHostPort(listen) // The address is valid, because luci has just started with it.
 	if name == "" || net.ParseIP(name).IsUnspecified() {
 		name = node
 	}
@@ -178,13 +178,13 @@ func (o OnNode) Disable(ctx context.Context) (trust.Report, error) {
 	if err := clustertrust.Systemctl(ctx, o.Env, "disable", "--now", truststore.LuciUnit); err != nil {
 		return trust.Report{}, err
 	}
-	own, err := o.certificate(truststore.LuciDir(o.Env.FS) + "/certs/" + identity.CertFile)
+	forRicci, err := o.certificate(truststore.LuciDir(o.Env.FS) + "/certs/" + identity.CertFile)
 	if errors.Is(err, fs.ErrNotExist) {
 		return trust.Report{}, nil // It has never run here.
 	} else if err != nil {
 		return trust.Report{}, err
 	}
-	id := trust.ID(own)
+	id := trust.ID(forRicci)
 	known, err := o.List(ctx, rpc.None{})
 	if err != nil {
 		return trust.Report{}, err

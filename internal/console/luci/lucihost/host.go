@@ -30,7 +30,7 @@ const URLPrefix = "luci is at https://"
 
 // Open returns the console whose state is in o.Dir, and keeps a restore out of that folder until release is called.
 // It fills in the options that come from this machine: Certificate, Dial, SystemPassword and SystemAccount.
-// Root becomes the owner of the folder.
+// A process of root permanently switches to the user who owns the folder.
 func Open(o luci.Options) (server *luci.Server, release func(), err error) {
 	if o.Dir, err = filepath.Abs(o.Dir); err != nil {
 		return nil, nil, err
@@ -43,6 +43,7 @@ func Open(o luci.Options) (server *luci.Server, release func(), err error) {
 		release()
 		return nil, nil, fmt.Errorf("read the certificate for ricci in %s/certs: %w", o.Dir, err)
 	}
+	// This file remembers which parameters of agents are secrets, so that luci hides them even if no node answers.
 	sensitive.Keep(o.Env.FS, o.Dir+"/secret-parameters.json")
 	o.Env.Log = o.Env.Log.With(platform.AppletKey, "luci")
 	o.Certificate, o.Dial = &own, new(net.Dialer).DialContext
@@ -55,8 +56,9 @@ func Open(o luci.Options) (server *luci.Server, release func(), err error) {
 // certificate that luci makes, with commas between them.
 func Serve(ctx context.Context, server *luci.Server, address, names string) error {
 	env := server.Env
+	// Unless the administrator has tuned the garbage collector, trade some processor time for memory.
 	if env.Getenv("GOGC") == "" {
-		debug.SetGCPercent(40) // with the default, 1,000 clusters take 300 MiB
+		debug.SetGCPercent(40) // With the default, 1,000 clusters take 300 MiB.
 	}
 	if env.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(240 << 20) // Garbage must not take luci beyond 300 MiB.
@@ -66,6 +68,7 @@ func Serve(ctx context.Context, server *luci.Server, address, names string) erro
 		return fmt.Errorf("%w; choose another [HOST]:PORT with --listen", err)
 	}
 	defer l.Close()
+	// Listen has accepted the address, so it can be split. Its port may be 0, so the listener has the real one.
 	host, _, _ := net.SplitHostPort(address)
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	file := server.Dir + "/certs/host.pem"
@@ -78,13 +81,14 @@ func Serve(ctx context.Context, server *luci.Server, address, names string) erro
 		return fmt.Errorf("use the certificate %s: %w; %s", file, err, hostcert.Advice)
 	}
 	pair, _ := cert.Get(nil) // It never fails.
-	defer cert.RenewInBackground(ctx)()
+	stopRenewing := cert.RenewInBackground(ctx)
+	defer stopRenewing()
 	if host == "" {
-		host, _ = env.Hostname()
+		host, _ = env.Hostname() // The name only goes into the printed address.
 	}
 	fmt.Fprintf(env.Stdout, URLPrefix+"%s/\nIts certificate has the SHA-256 fingerprint %x\n",
 		net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
-	_, _ = sd.SdNotify(false, sd.SdNotifyReady)
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady) // Without systemd, this does nothing.
 	return server.Serve(ctx, systemd.OpenWatchdog(env.Getenv).Listener(l),
 		&tls.Config{GetCertificate: cert.Get, MinVersion: tls.VersionTLS12})
 }

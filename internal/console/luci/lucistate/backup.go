@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file writes a backup of luci's state folder, and reads one for a restore.
+
 package lucistate
 
 import (
@@ -34,7 +36,7 @@ const (
 	keyFile = "certs/privkey.pem"
 )
 
-// These limits of a backup are ours. 1,000 clusters with all their versions have 51,000 files.
+// These limits of a backup are our choice. 1,000 clusters with all their versions have 51,000 files.
 const (
 	maxFiles      = 200_000
 	maxFileSize   = 128 << 20
@@ -81,10 +83,11 @@ func unchanged(old, now fs.FileInfo) bool {
 // again, and reads the files that have changed, until one pass finds no change. That is enough, because luci replaces
 // each file as a whole. The exception is the audit log, which may grow without causing another pass.
 func snapshot(dir fs.FS) (files, error) {
-	all, seen := files{}, map[string]fs.FileInfo{}
+	all, lastPass := files{}, map[string]fs.FileInfo{}
 	for range maxPasses {
-		now, changed, size := map[string]fs.FileInfo{}, false, budget{}
+		thisPass, changed, size := map[string]fs.FileInfo{}, false, budget{}
 		err := fs.WalkDir(dir, ".", func(name string, e fs.DirEntry, err error) error {
+			// A folder outside the state is skipped before err is looked at. e is nil only for ".".
 			foreign := name != "." && !isState(name)
 			if foreign && e.IsDir() {
 				return fs.SkipDir
@@ -103,13 +106,14 @@ func snapshot(dir fs.FS) (files, error) {
 				err = size.add(name, info.Size())
 			}
 			// old is nil for a new file. unchanged is false then, because os.SameFile is.
-			if old := seen[name]; err == nil && !unchanged(old, info) {
+			old := lastPass[name]
+			if err == nil && !unchanged(old, info) {
 				logHasGrown := isLog(name) && os.SameFile(old, info)
 				changed = changed || !logHasGrown
 				all[name], err = fs.ReadFile(dir, name)
 			}
 			if err == nil {
-				now[name] = info
+				thisPass[name] = info
 			} else if errors.Is(err, fs.ErrNotExist) {
 				err = nil // It has just been removed.
 			}
@@ -118,11 +122,11 @@ func snapshot(dir fs.FS) (files, error) {
 		if err != nil {
 			return nil, err
 		}
-		maps.DeleteFunc(all, func(name string, _ []byte) bool { return now[name] == nil })
-		if !changed && len(now) == len(seen) {
+		maps.DeleteFunc(all, func(name string, _ []byte) bool { return thisPass[name] == nil })
+		if !changed && len(thisPass) == len(lastPass) { // Fewer files mean that one was removed.
 			return all, nil
 		}
-		seen = now
+		lastPass = thisPass
 	}
 	return nil, fmt.Errorf("the files have changed %d times in a row; try again", maxPasses)
 }
@@ -158,7 +162,8 @@ func unpack(from io.Reader) (files, error) {
 		return nil, fmt.Errorf("%w (%w)", errNoBackup, err)
 	}
 	// tar reads some headers by itself, so they need a limit too.
-	plain := io.LimitReader(z, maxBackupSize+maxFiles*4*maxName)
+	const overheadPerFile = 4 * maxName // for its headers, a long name, and padding
+	plain := io.LimitReader(z, maxBackupSize+maxFiles*overheadPerFile)
 	all, size, r := files{}, budget{}, tar.NewReader(plain)
 	for {
 		h, err := r.Next()
@@ -188,7 +193,8 @@ func unpack(from io.Reader) (files, error) {
 		}
 	}
 	// gzip checks its sum at the end, after tar's padding.
-	if _, err := io.CopyN(io.Discard, z, 1<<20); err != io.EOF {
+	const maxPadding = 1 << 20
+	if _, err := io.CopyN(io.Discard, z, maxPadding); err != io.EOF {
 		return nil, fmt.Errorf("it is damaged: %w", cmp.Or(err, errors.New("it has trailing data")))
 	}
 	if string(all[formatFile]) != formatText || len(all[keyFile]) == 0 {
@@ -232,7 +238,7 @@ func writeSecret(file string, text []byte) error {
 }
 
 // Backup writes the state in dir to file, or to standard output for "-". Root writes the file with its own rights.
-// It reads the folder with those of its owner, who can put links there.
+// It reads the folder with those of its owner, who could otherwise plant a link to a file that only root may read.
 func Backup(env platform.Env, dir, file string) error {
 	var owner syscall.Stat_t
 	err := syscall.Stat(env.FS.Path(dir), &owner)
@@ -248,7 +254,7 @@ func Backup(env platform.Env, dir, file string) error {
 	if err := checkTarget(env, dir, file); err != nil {
 		return err
 	}
-	uid, gid := os.Geteuid(), os.Getegid()
+	callerUID, callerGID := os.Geteuid(), os.Getegid()
 	write := func() error {
 		all, err := snapshot(os.DirFS(env.FS.Path(dir)))
 		if err != nil {
@@ -262,7 +268,7 @@ func Backup(env platform.Env, dir, file string) error {
 			_, err = env.Stdout.Write(packed)
 			return err
 		}
-		return asUser(uid, gid, func() error { return writeSecret(env.FS.Path(file), packed) })
+		return asUser(callerUID, callerGID, func() error { return writeSecret(env.FS.Path(file), packed) })
 	}
 	return asUser(int(owner.Uid), int(owner.Gid), func() error {
 		release, err := lockState(env, dir, syscall.LOCK_SH)

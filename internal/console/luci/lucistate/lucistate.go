@@ -23,8 +23,8 @@ import (
 // Default is the state folder without --state.
 const Default = truststore.LuciDefaultDir
 
-// enterState makes the state folder. Root then becomes the folder's owner: the service
-// must be able to read what root's commands write.
+// enterState makes the state folder if it is missing. A process of root then switches to the user who owns the folder,
+// because the service must be able to read what root's commands write.
 func enterState(env platform.Env, dir string) error {
 	if err := env.FS.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -35,7 +35,8 @@ func enterState(env platform.Env, dir string) error {
 	return nil
 }
 
-// Use enters the state folder, and keeps a restore out of it until release is called.
+// Use prepares the state folder, and keeps a restore out of it until release is called. A process of root permanently
+// becomes the user who owns the folder.
 func Use(env platform.Env, dir string) (release func(), err error) {
 	err = enterState(env, dir)
 	if err == nil {
@@ -67,15 +68,21 @@ func giveToLuci(env platform.Env, dir string) error {
 	return os.Chown(dir, u.UID, u.GID)
 }
 
+// becomeOwner permanently switches this process from root to the owner of dir. It does nothing if that is root. The
+// default folder is first given to the user luci, but only while it is empty.
 func becomeOwner(env platform.Env, dir string) error {
-	if files, _ := os.ReadDir(dir); dir == Default && len(files) == 0 {
+	files, _ := os.ReadDir(dir) // A folder that cannot be read counts as empty.
+	if dir == Default && len(files) == 0 {
 		if err := giveToLuci(env, dir); err != nil {
 			return err
 		}
 	}
 	var owner syscall.Stat_t
-	if err := syscall.Stat(dir, &owner); err != nil || owner.Uid == 0 {
+	if err := syscall.Stat(dir, &owner); err != nil {
 		return err
+	}
+	if owner.Uid == 0 {
+		return nil
 	}
 	return proc.Become(int(owner.Uid), int(owner.Gid))
 }
@@ -90,11 +97,13 @@ func AsOwner(fsys platform.FS, dir string, f func() error) error {
 	return asUser(int(owner.Uid), int(owner.Gid), f)
 }
 
-// asUser lets root call f with the rights of a user, and then takes back those that it had.
+// asUser lets root call f with the rights of a user, and then restores the effective user and group. The supplementary
+// groups are dropped, and are not restored. For anybody but root, it just calls f.
 func asUser(uid, gid int, f func() error) error {
 	if os.Getuid() != 0 || uid == os.Geteuid() {
 		return f()
 	}
+	// Only root may change the groups, so each switch goes through root, and sets the user last.
 	switchTo := func(uid, gid int) error {
 		return errors.Join(syscall.Seteuid(0), syscall.Setgroups(nil), syscall.Setegid(gid), syscall.Seteuid(uid))
 	}

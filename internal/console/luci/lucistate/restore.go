@@ -55,10 +55,11 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 	// lock takes the lock, or changes its kind. It never waits. The advice in its error depends on how, not on kind: a
 	// restore is kept out by a running luci, and anybody else by a restore.
 	lock := func(kind int) error {
-		switch err := syscall.Flock(int(f.Fd()), kind|syscall.LOCK_NB); {
-		case err != syscall.EWOULDBLOCK:
+		err := syscall.Flock(int(f.Fd()), kind|syscall.LOCK_NB)
+		if err != syscall.EWOULDBLOCK { // This includes success.
 			return err
-		case how == syscall.LOCK_EX:
+		}
+		if how == syscall.LOCK_EX {
 			return errors.New(`luci is using the directory; stop it first with "systemctl stop haobox-luci"`)
 		}
 		return errors.New("a restore is running; try again when it has ended")
@@ -79,7 +80,8 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 		return nil, err
 	}
 	return func() {
-		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN) // A child that is being started has a copy of the descriptor.
+		// Close alone would not release the lock while a child that is being started has a copy of the descriptor.
+		_ = syscall.Flock(int(f.Fd()), syscall.LOCK_UN)
 		f.Close()
 	}, nil
 }
@@ -88,7 +90,7 @@ func lockState(env platform.Env, dir string, how int) (release func(), err error
 func restoreUnfinished(dir string) bool { return exists(dir+decided) || exists(dir+arriving) }
 
 // Restore replaces the state in dir by the backup in file, or on standard input for "-".
-// Root opens the file, and does all else as the folder's owner.
+// Root opens the file, and then enterState makes it the folder's owner for all else.
 func Restore(env platform.Env, dir, file string) error {
 	from := env.Stdin
 	if file != "-" {
@@ -127,7 +129,8 @@ func Restore(env platform.Env, dir, file string) error {
 	})
 }
 
-// prepareRestore writes the new state beside the present one, and then decides for it in one step.
+// prepareRestore writes the new state beside the present one, and then commits to it in one step. folder is the state
+// folder as env.FS names it, and dir its real path for package os.
 func prepareRestore(env platform.Env, folder string, all files) error {
 	dir := env.FS.Path(folder)
 	logs, err := inspectState(dir)
@@ -182,7 +185,8 @@ func (all files) writeTo(fsys platform.FS, folder string) error {
 	return nil
 }
 
-// mergeLogs adds the present audit log, after those lines of the backup's log that it does not have.
+// mergeLogs keeps a restore from erasing the audit log. Each log file gets those lines of the backup that the present
+// logs lack, followed by its present contents.
 func (all files) mergeLogs(logs files) {
 	has := map[string]bool{}
 	for _, text := range logs {
@@ -195,7 +199,8 @@ func (all files) mergeLogs(logs files) {
 			continue
 		}
 		lines := slices.DeleteFunc(slices.Collect(bytes.Lines(text)), func(line []byte) bool {
-			return has[string(line)] || !bytes.HasSuffix(line, []byte("\n")) // luci was just writing it
+			incomplete := !bytes.HasSuffix(line, []byte("\n")) // luci was writing it during the backup.
+			return has[string(line)] || incomplete
 		})
 		if len(lines) > 0 {
 			all[name] = slices.Concat(lines...)

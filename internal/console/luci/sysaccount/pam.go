@@ -1,5 +1,7 @@
 //go:build linux
 
+// This file checks system accounts through PAM, and writes luci's files in /etc/pam.d.
+
 package sysaccount
 
 import (
@@ -20,7 +22,7 @@ import (
 
 const (
 	pamDir = "/etc/pam.d/"
-	// pamService checks a password and the account, as in the original.
+	// pamService checks a password and the account, under the same name as in RHEL 6's luci.
 	pamService = "luci"
 	// pamAccountService checks only the account, with the rules of pamService.
 	pamAccountService = "luci-account"
@@ -30,14 +32,16 @@ const (
 	saslPoll = 5 * time.Millisecond
 )
 
-// hasService reports whether PAM has a service. One that cannot be looked at may be there.
+// hasService reports whether PAM has a service. If the file cannot be examined, it counts as present, so that an
+// error never bypasses PAM.
 func (s System) hasService(name string) bool {
 	_, err := s.Env.FS.Lstat(pamDir + name)
 	return !errors.Is(err, fs.ErrNotExist)
 }
 
-// pam runs the stacks auth and account of a service. A static program cannot load PAM's modules,
-// so it starts a saslauthd of its own, in a folder that only root can enter.
+// pam reports whether the stacks auth and account of a service accept a user. An error means that it could not find
+// out. A static program cannot load PAM's modules, so it starts a saslauthd of its own, in a folder that only root can
+// enter.
 func (s System) pam(ctx context.Context, service, user, password string) (bool, error) {
 	if len(user) > maxSASLField || len(password) > maxSASLField {
 		return false, nil
@@ -49,12 +53,14 @@ func (s System) pam(ctx context.Context, service, user, password string) (bool, 
 	defer os.RemoveAll(dir)
 	ctx, stop := context.WithTimeout(ctx, passwordLimit)
 	defer stop()
-	// With -d it stays in the foreground.
+	// saslauthd puts its socket "mux" into the folder of -m. -n 1 starts one worker, and -d keeps it in the
+	// foreground.
 	p, err := s.Env.Runner.Start(ctx,
 		platform.Cmd{Path: "saslauthd", Args: []string{"saslauthd", "-a", "pam", "-m", dir, "-n", "1", "-d"}})
 	if err != nil {
 		return false, fmt.Errorf("%w; %s", err, installSASL)
 	}
+	// If saslauthd exits, ctx ends, and with it each wait below. On return, saslauthd is stopped and waited for.
 	ended := make(chan struct{})
 	go func() { _, _ = p.Wait(); stop(); close(ended) }()
 	defer func() { stop(); <-ended }()
@@ -67,7 +73,8 @@ func (s System) pam(ctx context.Context, service, user, password string) (bool, 
 	}
 	defer conn.Close()
 	context.AfterFunc(ctx, func() { conn.Close() })
-	right, err := askSASL(conn, user, password, service, "")
+	const noRealm = ""
+	right, err := askSASL(conn, user, password, service, noRealm)
 	if err != nil {
 		return false, fmt.Errorf("saslauthd has ended, or PAM did not answer within %v: %w",
 			phrase.Duration(passwordLimit), err)
@@ -87,7 +94,7 @@ func askSASL(conn io.ReadWriter, fields ...string) (bool, error) {
 	if _, err := conn.Write(request); err != nil {
 		return false, err
 	}
-	var answer [4]byte
+	var answer [4]byte // Two bytes of length, and then "OK" or "NO". The rest does not matter.
 	_, err := io.ReadFull(conn, answer[:])
 	return err == nil && string(answer[2:]) == "OK", err
 }
@@ -107,17 +114,21 @@ func SetupPAM(ctx context.Context, env platform.Env) error {
 		return fmt.Errorf("%s has neither password-auth nor common-auth; write the files by hand, as luci(8) says",
 			pamDir)
 	}
-	for _, file := range [][]string{
-		{pamAccountService,
+	files := []struct {
+		service string
+		lines   []string
+	}{
+		{pamAccountService, []string{
 			"# luci(8) asks this whether a user may stay logged in. It checks no password: use it for nothing else.",
-			"auth    required pam_permit.so", "account include  " + pamService},
+			"auth    required pam_permit.so", "account include  " + pamService}},
 		// With include, a "sufficient" in the common stack would skip the rules that a site adds below.
-		{pamService, "# Logins to luci(8).", "auth    substack " + auth, "account substack " + account},
-	} {
-		name, did := pamDir+file[0], "Kept"
-		if !s.hasService(file[0]) {
-			if err := env.FS.WriteFile(name, []byte("#%PAM-1.0\n"+strings.Join(file[1:], "\n")+"\n"),
-				0o644); err != nil {
+		{pamService, []string{"# Logins to luci(8).", "auth    substack " + auth, "account substack " + account}},
+	}
+	for _, file := range files {
+		name, did := pamDir+file.service, "Kept"
+		if !s.hasService(file.service) {
+			text := "#%PAM-1.0\n" + strings.Join(file.lines, "\n") + "\n"
+			if err := env.FS.WriteFile(name, []byte(text), 0o644); err != nil {
 				return fmt.Errorf("%w; run this as root", err)
 			}
 			did = "Wrote"

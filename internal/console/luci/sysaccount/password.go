@@ -23,7 +23,8 @@ const (
 	// passwordSocket is haobox-luci-password.socket. Only root can check the passwords of
 	// other accounts, so systemd starts "luci --check-password" for each connection.
 	passwordSocket = "/run/haobox-luci-password.sock"
-	passwordLimit  = 20 * time.Second
+	// passwordLimit bounds each wait for an answer of the system.
+	passwordLimit = 20 * time.Second
 	// maxQuestion has room for the longest password in JSON.
 	maxQuestion = 8 << 10
 )
@@ -35,7 +36,7 @@ type question struct {
 	Password string `json:"password"`
 }
 
-// What a question is about.
+// These say what a question is about. The rules are those of PAM for whether an account may log in now.
 const (
 	aboutPassword = "password"
 	aboutAccount  = "account"
@@ -59,6 +60,8 @@ func (s System) Account(ctx context.Context, user string, rules bool) (luci.Acco
 	return s.answer(ctx, question{About: aboutAccount, User: user})
 }
 
+// answer lets root check a question itself. Anybody else has to ask the process behind passwordSocket. For a question
+// that is not valid, the answer is an account that is not open, as for an unknown user.
 func (s System) answer(ctx context.Context, q question) (luci.Account, error) {
 	if os.Geteuid() == 0 {
 		return s.check(ctx, q)
@@ -118,8 +121,9 @@ func (s System) check(ctx context.Context, q question) (a luci.Account, err erro
 // checkPassword reports whether the password is right and the account may log in. Where PAM has the service luci,
 // only that decides: /etc/shadow in its place would skip the site's rules.
 func (s System) checkPassword(ctx context.Context, user, password string) (right bool, err error) {
-	const mayAskShadow = true
+	const mayAskShadow = true // mayLogIn uses /etc/shadow if PAM has no service to check the account with.
 	if !s.hasService(pamService) {
+		// verdict treats an unknown user as a wrong password, and not as an error.
 		right, err = verdict(shadow.Password(ctx, s.Env.Runner, user, password))
 		if !right {
 			return false, err
@@ -130,8 +134,10 @@ func (s System) checkPassword(ctx context.Context, user, password string) (right
 	if !right || !s.hasService(pamAccountService) {
 		return right, err
 	}
+	// luci later checks each login again without a password, through pamAccountService. If that refuses the user, the
+	// login would end at its first check, so report the mistake in PAM's setup now.
 	right, err = s.mayLogIn(ctx, user, mayAskShadow)
-	if !right && err == nil { // The login would end at its first check.
+	if !right && err == nil {
 		err = fmt.Errorf("PAM lets %s use the service %s, but not %s; allow both", user, pamService, pamAccountService)
 	}
 	return right, err
