@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
@@ -158,6 +159,18 @@ func TestTokens_FollowTheAccount(t *testing.T) {
 	c.accounts.join("ann")
 	later(recheckInterval)
 	p.gets(200, "GET /about", "")
+}
+
+// A viewer's token may send a POST only for an operation that changes nothing.
+func TestTokens_ViewerOnlyReads(t *testing.T) {
+	d := newAuditor(t)
+	for _, readOnly := range []bool{true, false} {
+		r := d.newRequest(nil, httptest.NewRequest("POST", "/", nil))
+		r.user, r.api = &user{limit: "viewer"}, &apiCall{readOnly: readOnly}
+		if refused := (apiRequest{r}).exceedsTokenLimit(); refused == readOnly {
+			t.Errorf("the operation only reads: %t; it is refused: %t", readOnly, refused)
+		}
+	}
 }
 
 func TestTokens_GuessesAreLimited(t *testing.T) {

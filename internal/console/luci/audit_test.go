@@ -6,17 +6,22 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"net"
 	"net/http/httptest"
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
 	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -256,4 +261,27 @@ func TestAudit_CountsComeByThemselves(t *testing.T) {
 	c.clock.ahead.Add(int64(userInterval))
 	file := func() string { return string(must(c.Env.FS.ReadFile(c.auditFile()))) }
 	nodetest.Eventually(t, file, func() bool { return strings.Contains(file(), `"count":2`) })
+}
+
+// TestAudit_NodeLearnsTheUser: what a page asks of a node goes there in the name of its user, for the node's log.
+func TestAudit_NodeLearnsTheUser(t *testing.T) {
+	d := newAuditor(t)
+	var named atomic.Value
+	config := newTLS()
+	address := nodetest.Attacker(t, config, "c", nil, func(r rpc.Request) *rpc.Reply {
+		named.Store(r.User)
+		return nodetest.Output("{}")
+	})
+	node := &client.Client{Address: address.String(), Certificate: &config.Certificates[0], Cluster: "c",
+		Dial: new(net.Dialer).DialContext, Clock: platform.SystemClock{}}
+	var err error
+	_, node.Fingerprint, err = node.Greet(t.Context())
+	check(t, err)
+	d.call("eve", route{"GET /ask", access.LoggedIn, func(r *request) error {
+		_, err = client.Ask(r.Context(), node, nodeview.Doctor, rpc.None{})
+		return nil
+	}}, "GET", "/ask", "")
+	if got := named.Load(); got != "eve" {
+		t.Errorf("the node was told of the user %q; the answer is %v", got, err)
+	}
 }

@@ -89,3 +89,16 @@ func TestServiceGrants_Instances(t *testing.T) {
 		}
 	}
 }
+
+// TestServiceGrants_AllServices: the permission for all services covers each, as far as the limit of a token allows.
+func TestServiceGrants_AllServices(t *testing.T) {
+	d := newAuditor(t)
+	r := d.newRequest(nil, httptest.NewRequest("GET", "/", nil))
+	r.SetPathValue("cluster", "c")
+	for limit, want := range map[string]bool{"": true, "operator": true, "viewer": false} {
+		r.user = &user{Clusters: map[string][]access.Permission{"c": {access.RunServices}}, limit: limit}
+		if got := r.scope.mayRunService("web"); got != want {
+			t.Errorf("with the limit %q: got %t", limit, got)
+		}
+	}
+}
