@@ -102,6 +102,7 @@ func (p *preparation) findClusterConfig(
 	}
 	defer peers.Close()
 	c.survey = peers.survey(p.Env.Clock, p.peerAddresses(ctx, conf, local))
+	c.survey.otherLinks = p.otherLinks(ctx, conf, local) // With an old file, a node cannot join over them.
 	err = c.decide(ctx, listen, patience)
 	if err != nil {
 		return nil, crypto, err

@@ -160,3 +160,23 @@ func (op *operation) peerAddresses(ctx context.Context, conf *config.Config, loc
 	}
 	return peers
 }
+
+// otherLinks returns survey.otherLinks for the nodes other than local. It leaves out names without an address.
+func (op *operation) otherLinks(ctx context.Context, conf *config.Config, local string) map[netip.AddrPort]string {
+	var names, owners []string
+	for _, n := range conf.Nodes {
+		if n.Name == local {
+			continue
+		}
+		for _, name := range n.AltNames {
+			names, owners = append(names, name), append(owners, n.Name)
+		}
+	}
+	links := map[netip.AddrPort]string{}
+	for i, r := range op.resolveEach(ctx, names) {
+		if len(r.addresses) > 0 {
+			links[netip.AddrPortFrom(r.addresses[0].Unmap(), uint16(PeerPort(conf)))] = owners[i]
+		}
+	}
+	return links
+}

@@ -102,6 +102,29 @@ func TestAgree(t *testing.T) {
 	}
 }
 
+// A node that answers only on its second link counts as the listed node.
+func TestSurvey_OtherLink(t *testing.T) {
+	t.Parallel()
+	open := func(state PeerState) *Peers {
+		p, err := OpenPeers(anyPort, func() PeerState { return state }, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(p.Close)
+		return p
+	}
+	a, b := open(known(t, "a", 1)), open(known(t, "b", 2))
+	loopback := netip.MustParseAddr("127.0.0.1")
+	const discardPort = 9
+	s := a.survey(platform.SystemClock{}, map[string]netip.AddrPort{"b": netip.AddrPortFrom(loopback, discardPort)})
+	second := netip.AddrPortFrom(loopback, uint16(b.conn.LocalAddr().(*net.UDPAddr).Port))
+	s.otherLinks = map[netip.AddrPort]string{second: "b"}
+	s.run(t.Context(), time.Minute, nil, s.complete)
+	if r := s.replies["b"]; !r.isPeer() || r.from != second || r.Version != 2 {
+		t.Errorf("got %+v, want version 2 from %v", s.replies, second)
+	}
+}
+
 func known(t *testing.T, name string, version int) PeerState {
 	t.Helper()
 	text := fmt.Sprintf(`<cluster name="c" config_version="%d">%s</cluster>`, version,

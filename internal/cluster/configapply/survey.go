@@ -50,6 +50,8 @@ type survey struct {
 	clock platform.Clock
 	// nodes has the addresses of the listed nodes that are to be asked, by name.
 	nodes map[string]netip.AddrPort
+	// otherLinks has the names of those nodes, by their addresses on the further links. It may be nil.
+	otherLinks map[netip.AddrPort]string
 	// ids has the id of the question to each address, so that an answer shows where it comes from.
 	ids map[netip.AddrPort]uint64
 	// replies has the answer that counts for each sender, by reply.name.
@@ -69,6 +71,7 @@ func (s *survey) all() []reply { return slices.SortedFunc(maps.Values(s.replies)
 func (s *survey) ask(more ...netip.AddrPort) {
 	state := s.peers.state()
 	targets := slices.AppendSeq(slices.Clone(more), maps.Values(s.nodes))
+	targets = slices.AppendSeq(targets, maps.Keys(s.otherLinks))
 	// Only the targets so far get a call. The callers get a plain question, or two machines would call each other
 	// forever.
 	called := len(targets)
@@ -112,7 +115,7 @@ func (s *survey) add(from netip.AddrPort, m Packet) {
 	}
 	// An answer from the address of a listed node counts as that node's, whatever name it has.
 	for name, address := range s.nodes {
-		if address == from {
+		if address == from || s.otherLinks[from] == name {
 			r.name, r.listed, r.trusted = name, true, !m.otherKey
 		}
 	}
