@@ -27,8 +27,9 @@ const (
 var (
 	// varying matches what differs from run to run: times, ports, durations, and the client's count.
 	varying = regexp.MustCompile(`\d+-\d+-\d+ [\d:.]+|(0\.1:|--ipport )\d+|( [\d.]+ (s|min)\b)+|\d+ errors?`)
-	// progress matches what "haobox service add" prints only if it finds the service between two states.
-	progress = regexp.MustCompile(`^web is (waiting|busy|starting|stopping)`)
+	// progress matches what "haobox service add" prints only if it finds the service between two states. Unlike a
+	// result, such a line has no full stop.
+	progress = regexp.MustCompile(`^web (is|has|must) .*[^.]\n`)
 	// lineEnd matches the spaces at the end of a line, which the tutorial does not keep.
 	lineEnd = regexp.MustCompile(`(?m) +$`)
 )

@@ -50,6 +50,8 @@ const (
 	// maxParentLength bounds the path of the folder in which a demo makes its own. A socket's path has at most
 	// 107 bytes (unix(7)), and a demo adds "/d-0123456789/BILLING1/r/haobox/ricci-worker.sock".
 	maxParentLength = 107 - 49
+	// specialInQuotes must not be in that name, because the demo's scripts and configuration files quote it.
+	specialInQuotes = "'\"`$\\\n"
 )
 
 // These are the demos that need a stage.
@@ -192,6 +194,9 @@ func (t tool) makeStoryDir(room uint64) (string, error) {
 
 // makeDirIn makes a folder in parent, if a demo can work there.
 func makeDirIn(parent string, room uint64) (string, error) {
+	if strings.ContainsAny(parent, specialInQuotes) {
+		return "", fmt.Errorf("%q: the name has a character that is special to the shell", parent)
+	}
 	if err := sandbox.Fits(parent, room); err != nil {
 		return "", err
 	}
