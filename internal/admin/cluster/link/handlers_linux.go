@@ -162,6 +162,10 @@ func (h Handlers) remove(ctx context.Context, number int, o api.ApplyOptions) (a
 		before = config.Decode(doc.Clone()) // Only the old configuration has the link's port.
 		return RemoveFrom(doc, number)
 	})
+	if err == nil && !change.Changed { // The command was repeated, or the user has counted the links from 1.
+		last := len(corosyncconf.Ports(before)) - 1
+		rpc.Progress(ctx, fmt.Sprintf("There is no link %d. The last link has the number %d.", number, last))
+	}
 	removed := err == nil && change.Changed && !o.Check
 	if removed {
 		h.setFirewalls(context.WithoutCancel(ctx), before, Ports{Close: []string{portOf(before, number)}})

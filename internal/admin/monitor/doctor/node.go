@@ -108,7 +108,8 @@ func checkMembers(f *Facts, r *report) string {
 		r.add(severity.Unknown,
 			fmt.Sprintf("%s did not say which cluster.conf %s: the cluster is not running there, has another key, "+
 				"or a firewall blocks it", list(silent), verb(silent, "it has", "they have")),
-			fmt.Sprintf("if the cluster is running there, open UDP port %d", confPort(f.Conf)))
+			fmt.Sprintf("if the cluster is running there, check that link 0 works, and open UDP port %d",
+				confPort(f.Conf)))
 	}
 	return "the same on " + list(compared)
 }
