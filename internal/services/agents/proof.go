@@ -78,7 +78,7 @@ func (m Machine) LocalNodeName(ctx context.Context, c *Call) (string, error) {
 }
 
 // ProveInactive returns the proof that the resource is not active on another node, or an error that says why there is
-// none. A name that is not that of a node never counts as a proof. node must not be empty.
+// none. A name that is empty, or not that of a node, never counts as a proof.
 func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof string, err error) {
 	switch {
 	case node == "":
