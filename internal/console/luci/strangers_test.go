@@ -412,3 +412,21 @@ func BenchmarkStrangers(b *testing.B) {
 		})
 	}
 }
+
+// TestStrangers_BehindAProxy: the clients of a proxy are not one crowd, so a flood from elsewhere loses its places.
+func TestStrangers_BehindAProxy(t *testing.T) {
+	t.Parallel()
+	const flood = "192.0.2.1"
+	arrivals := []string{proxyAddress, flood, flood, proxyAddress, proxyAddress, proxyAddress}
+	s := New(plainOptions(t))
+	s.room.Places.Silent = len(arrivals) - 1
+	var all []net.Conn
+	for i, from := range arrivals {
+		conn, _ := net.Pipe()
+		all = append(all, s.room.Admit(visitor{conn, netip.AddrPortFrom(netip.MustParseAddr(from), uint16(i+1))}))
+	}
+	closed := slices.IndexFunc(all, func(c net.Conn) bool { return c.SetDeadline(time.Time{}) != nil })
+	if want := slices.Index(arrivals, flood); closed != want {
+		t.Errorf("connection %d has lost its place, want %d", closed, want)
+	}
+}

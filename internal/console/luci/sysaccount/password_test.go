@@ -73,6 +73,7 @@ func TestPassword(t *testing.T) {
 		{"ann", "wrong"}:                     {},
 		{"ann", ""}:                          {},
 		{"", "right"}:                        {},
+		{"ann\x00x", "right"}:                {},
 		{"ann", "right\x00x"}:                {},
 		{"ann", longest + "x"}:               {},
 		{"ann", strings.Repeat(longest, 10)}: {},
