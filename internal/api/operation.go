@@ -165,8 +165,15 @@ func ReadOperations(files platform.FS, cluster string) (all []Operation, err err
 const KeyOperation = "key"
 
 // CheckKeys fails while the members may have different key files. A corosync that read its file now would be cut off.
+// A damaged record counts as a missing one, because a refusal would last until the next operation rewrites the file.
 func CheckKeys(files platform.FS, cluster string) error {
-	all, _ := ReadOperations(files, cluster) // Whoever cannot read the record cannot reload corosync either.
+	all, err := ReadOperations(files, cluster)
+	if errors.Is(err, fs.ErrPermission) { // Whoever may not read the record may not reload corosync either.
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("cannot tell whether the cluster's key is being changed: %w; repair that file", err)
+	}
 	for _, o := range all {
 		pastNoReturn := o.Committed && o.Unfinished()
 		if o.Kind == KeyOperation && pastNoReturn {
