@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/platform"
@@ -66,19 +67,36 @@ func WipeLuci(ctx context.Context, env platform.Env, cluster, keep string) (done
 	ctl := systemd.Ctl{Runner: env.Runner}
 	active := ctl.Run(ctx, "--quiet", "is-active", LuciUnit) == nil
 	if active {
-		err = ctl.Run(ctx, "stop", LuciUnit)
+		if err := ctl.Run(ctx, "stop", LuciUnit); err != nil { // A running luci would go on serving the cluster.
+			return nil, fmt.Errorf("stop luci to remove cluster %s from it: %w", cluster, err)
+		}
 	}
-	for _, part := range parts {
-		err = errors.Join(err, root.RemoveAll(part))
-	}
-	if others, _ := fs.Glob(root.FS(), "clusters/*.json"); len(others) == 0 {
+	hasOthers, err := hasOtherClusters(root.FS(), name+".json")
+	if err == nil && !hasOthers {
 		_ = ctl.Run(ctx, "disable", LuciUnit) // If this fails, a luci without clusters does no harm.
-		err = errors.Join(err, identity.Remove(env.FS, dir, "certs"))
-	} else if active {
+		err = identity.Remove(env.FS, dir, "certs")
+	}
+	// The parts go last, and only if all is well, because they tell the next attempt that there is work left.
+	for _, part := range parts {
+		if err == nil {
+			err = root.RemoveAll(part)
+		}
+	}
+	if active && hasOthers {
 		err = errors.Join(err, ctl.Run(ctx, "start", LuciUnit))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("remove cluster %s from luci's directory %s: %w", cluster, dir, err)
 	}
 	return []string{fmt.Sprintf("luci no longer serves %s; its users and its audit log stay in %s", cluster, dir)}, nil
+}
+
+// hasOtherClusters reports whether luci's state folder has the file of a cluster besides the file named own.
+func hasOtherClusters(state fs.FS, own string) (bool, error) {
+	entries, err := fs.ReadDir(state, "clusters")
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	isOther := func(e fs.DirEntry) bool { return e.Name() != own && strings.HasSuffix(e.Name(), ".json") }
+	return slices.ContainsFunc(entries, isOther), err
 }
