@@ -88,7 +88,7 @@ func (in DeviceEdit) breaksIdentity(add bool) bool {
 			return true
 		}
 	}
-	if slices.Contains(in.Unset, "name") {
+	if slices.Contains(in.Unset, "name") || slices.Contains(in.Unset, "agent") {
 		return true
 	}
 	return add && config.FenceOptions(in.Spec.Options).Get("agent") == ""
@@ -111,6 +111,7 @@ func (h Handlers) edit(ctx context.Context, in DeviceEdit, add bool) (out Device
 		}
 		options = slices.Concat(device.Args, options)
 	}
+	// This fails only for a missing agent or an unknown option, and the user may force both.
 	if err := h.completeFromAgent(ctx, options.Get("agent"), spec, add); err != nil && !in.Force {
 		return out, err
 	}
