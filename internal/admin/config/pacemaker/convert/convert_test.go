@@ -206,6 +206,16 @@ func TestImport(t *testing.T) {
 			cluster{resources: ab, constraints: rule("-INFINITY", `<e load" operation="gt" value="5"/>`)},
 			`Refused.*rsc_location where.*simplify the rule`,
 		},
+		"a range is not its lowest value": {
+			cluster{resources: ab, constraints: strings.Replace(rule("-INFINITY",
+				`<e load" operation="gte" value="10"/><e load" operation="lt" value="20"/>`), `"or"`, `"and"`, 1)},
+			`Refused.*rsc_location where.*simplify the rule`,
+		},
+		"none is a value like any other": {
+			cluster{resources: ab, constraints: rule("-INFINITY",
+				`<e link" operation="eq" value="down"/><e link" operation="eq" value="none"/>`)},
+			`require="[^"]*link=none`,
+		},
 		"a rule on the date": {
 			cluster{resources: ab,
 				constraints: rule("100", `<date_expression id="d" operation="lt" end="2030-01-01"/>`)},

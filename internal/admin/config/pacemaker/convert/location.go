@@ -123,6 +123,7 @@ func (m *importer) exclusive() {
 func (m *importer) health() {
 	strategy, _ := m.Properties.Find("node-health-strategy")
 	// These are the values of a health attribute that ban a node. Without one of these strategies, there are none.
+	// The report lists every strategy but "none" as a difference, together with the other properties of the cluster.
 	colours := map[string][]string{"migrate-on-red": {"red"}, "only-green": {"red", "yellow"}}[strategy.Value]
 	var names []string
 	for _, n := range m.nodes {
@@ -306,18 +307,20 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 			candidates = append(candidates, v)
 		}
 		if !pinged {
-			samples = append(samples, v)
+			samples = append(samples, v, justAbove(v))
 		}
 	}
-	const neither, notSet = "none", ""
-	// The first pass skips a word that is not expected among the samples, and so tries them all.
-	for _, skipped := range []string{neither, notSet, "0"} {
+	const notSet = ""
+	samples = append(samples, notSet, "0")
+	for _, pass := range []struct {
+		except  string
+		samples []string
+	}{{"", samples}, {"not set", allBut(samples, notSet)}, {"0", allBut(samples, "0")}} {
 		for _, value := range candidates {
 			for _, not := range []bool{false, true} {
 				condition := resource.Condition{Not: not, Attribute: name, Value: value}
-				if agrees(condition, rule, samples, skipped) {
-					except = map[string]string{notSet: "not set", "0": "0"}[skipped]
-					return condition, except, true
+				if agrees(condition, rule, pass.samples) {
+					return condition, pass.except, true
 				}
 			}
 		}
@@ -325,12 +328,25 @@ func (m *importer) conditionFor(rule cib.Rule, name string) (c resource.Conditio
 	return c, "", false
 }
 
-// agrees reports whether a condition on one attribute and a rule give the same answer for "not set" (the value ""),
-// for "0" and for each of the samples. The value skipped is not tried.
-func agrees(c resource.Condition, rule cib.Rule, samples []string, skipped string) bool {
-	for _, v := range append([]string{"", "0"}, samples...) {
+// justAbove returns a value that closely follows v. As a sample, it tells a range from the single value at its end.
+func justAbove(v string) string {
+	if n, err := strconv.Atoi(v); err == nil {
+		return strconv.Itoa(n + 1)
+	}
+	return v + "1"
+}
+
+// allBut returns a copy of samples without one value.
+func allBut(samples []string, value string) []string {
+	return slices.DeleteFunc(slices.Clone(samples), func(v string) bool { return v == value })
+}
+
+// agrees reports whether a condition on one attribute and a rule give the same answer for each of the samples. The
+// sample "" stands for "not set".
+func agrees(c resource.Condition, rule cib.Rule, samples []string) bool {
+	for _, v := range samples {
 		holds := c.Holds(func(string) (string, bool) { return v, v != "" })
-		if v != skipped && holds != rule.Holds(withValue(c.Attribute, v)) {
+		if holds != rule.Holds(withValue(c.Attribute, v)) {
 			return false
 		}
 	}
