@@ -12,6 +12,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math/rand/v2"
 	"net"
 	"net/netip"
@@ -56,18 +57,18 @@ func KeysOf(env platform.Env, cfg *config.Config) Keys {
 	return NewKeys(key, secret, cfg)
 }
 
-// corosyncKeyOf returns corosync's key, and whether it is secret. Without a readable key file, that is the public key
-// which is made from the cluster's name. A node that has lost its key gets a random one instead.
+// corosyncKeyOf returns corosync's key, and whether it is secret. Without a key file, that is the public key which is
+// made from the cluster's name. A node that has lost its key, or cannot read it, gets a random one instead.
 func corosyncKeyOf(env platform.Env, cfg *config.Config) (key []byte, secret bool) {
 	name, _ := corosyncconf.KeyFile(cfg, corosyncconf.Options{}) // It may be configured, or the default.
 	key, err := secrets.ReadFile(env.FS, name)
-	if errors.Is(err, secrets.ErrLost) {
+	if errors.Is(err, fs.ErrNotExist) {
+		return []byte(corosyncconf.PublicKey(cfg.Name)), false
+	}
+	if err != nil {
 		return unknownKey(), true
 	}
-	if err == nil {
-		return key, true
-	}
-	return []byte(corosyncconf.PublicKey(cfg.Name)), false
+	return key, true
 }
 
 // Peers talks with the other nodes about configurations.
