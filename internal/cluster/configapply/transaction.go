@@ -283,11 +283,21 @@ func (t *transaction) conclude(ctx context.Context, a *activation, activationErr
 	v := t.verify(ctx, withNewConfig)
 	if errors.Is(v.Unknown, ErrDaemonNotRunning) { // The other members keep their records, so one of them takes over.
 		t.endPending(t.pending.Version)
-		return fmt.Errorf("version %d is active, but rgmanager has exited on this node; %s", t.pending.Version, goesOn)
+		return t.unverified(a, activationErr, errors.New("rgmanager has exited on this node; "+goesOn))
 	}
 	result, err := t.actOnVerdict(ctx, a, v, activationErr)
 	t.end(ctx, result)
 	return err
+}
+
+// unverified returns the error for a change that stays, although it is not known whether its services run. It also
+// names a step that has failed, because the version is then not active on all members.
+func (t *transaction) unverified(a *activation, activationErr, why error) error {
+	if activationErr == nil || a.onlyUnsettled {
+		return fmt.Errorf("version %d is active, but %w", t.pending.Version, why)
+	}
+	return fmt.Errorf("version %d is not active everywhere: %v; also, %w",
+		t.pending.Version, reasonOf(activationErr), why)
 }
 
 // mayRollBack reports whether the old file is known, and the user has not forced the change.
@@ -300,8 +310,7 @@ func (t *transaction) actOnVerdict(
 	switch {
 	// It is not known whether the services run, so the change stays.
 	case v.Unknown != nil:
-		return "not verified: " + v.Unknown.Error(),
-			fmt.Errorf("version %d is active, but %w", t.pending.Version, v.Unknown)
+		return "not verified: " + v.Unknown.Error(), t.unverified(a, activationErr, v.Unknown)
 	case v.Down != "" && t.pending.Origin.Forced:
 		t.note("warning: ", v.Down+" is not running after the change, which was kept because it was forced: "+v.Reason)
 		return v.Down + " is not running: " + v.Reason, activationErr
