@@ -451,6 +451,12 @@ func (m mounter) confirmByTag(ctx context.Context, c *agents.Call, mounted strin
 	if link == "" {
 		return "", nil
 	}
+	switch key { // With -p, blkid has other names for the tags of a partition.
+	case "PARTLABEL":
+		key = "PART_ENTRY_NAME"
+	case "PARTUUID":
+		key = "PART_ENTRY_UUID"
+	}
 	out, err := c.Query(ctx, agents.QueryLimit, "blkid", "-p", "-o", "value", "-s", key, mounted)
 	if err != nil {
 		return "", agents.Fail(agents.Generic, "%s: cannot tell whether %s on %s is its file system: %w; unmount it",
