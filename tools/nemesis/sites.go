@@ -386,16 +386,30 @@ func (r *round) retryServices() error {
 
 // promisesAll wants a healthy cluster to promise everything. A status that promised nothing would pass every round.
 func (r *round) promisesAll() error {
-	p, err := r.page("n1") // If status does not answer, there are no promises.
+	p, err := r.page("n1")
+	if err != nil {
+		return err
+	}
+	if err := p.promisesAll(r.shape); err != nil {
+		r.sleep(again)
+		return err
+	}
+	return nil
+}
+
+// promisesAll returns an error unless the page promises that a cluster of this shape survives each loss that it can.
+func (p page) promisesAll(cluster shape) error {
+	if len(p.Promises) == 0 {
+		return errors.New("haobox status promises nothing")
+	}
 	for _, a := range p.Promises {
 		// With min_copies=2, one survivor is not enough for the database, so status is right to promise nothing.
-		tooFewCopies := r.shape.twoCopies && len(a.Survivors) == 1
+		tooFewCopies := cluster.twoCopies && len(a.Survivors) == 1
 		if !a.Survives && !tooFewCopies {
-			r.sleep(again)
 			return errors.New("the cluster " + a.Clause())
 		}
 	}
-	return err
+	return nil
 }
 
 // playStory injects the steps of a story. If all of them are harmless, it fails if a service was interrupted.
