@@ -200,15 +200,23 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	if !o.DryRun && kind != "verify" {
 		store, err := m.OpenStore(env.FS.Path(cfg.StateDir))
 		if err != nil {
-			return exit.Errorf(ksys.ExitStateDir, "%s: cannot use the state directory: %v", setupName, err)
+			return stateDirError(err)
 		}
 		release, err := store.Lock(lockFile, fmt.Sprintf("pid=%d\n", m.PID))
 		if err != nil {
-			return exit.Errorf(ksyssetup.ExitLocked, "%s: another run is in progress: %v", setupName, err)
+			return stateDirError(err)
 		}
 		defer release()
 	}
 	return sequence(c, env, h, o, kind)
+}
+
+// stateDirError explains why the state directory cannot be opened or locked.
+func stateDirError(err error) error {
+	if ksys.IsLocked(err) {
+		return exit.Errorf(ksyssetup.ExitLocked, "%s: another run is in progress: %v", setupName, err)
+	}
+	return exit.Errorf(ksys.ExitStateDir, "%s: cannot use the state directory: %v", setupName, err)
 }
 
 // linkOwnExecutable installs this program under another name, as a hard link (--layout hardlink).

@@ -44,7 +44,8 @@ func isUnsafe(err error) bool {
 	return errors.As(err, &u) && u.Unsafe()
 }
 
-func isLocked(err error) bool {
+// IsLocked reports whether an error of Store.Lock means that another process holds the lock.
+func IsLocked(err error) bool {
 	var l interface{ Locked() bool }
 	return errors.As(err, &l) && l.Locked()
 }
@@ -140,7 +141,7 @@ func (s *Script) lock(ctx context.Context, patience time.Duration) error {
 		case err == nil:
 			s.release = release
 			return nil
-		case !isLocked(err):
+		case !IsLocked(err):
 			return s.stateDirUnusable(err)
 		case s.now().Sub(s.startedAt) >= patience:
 			s.fault("another start or stop script holds the lock")
@@ -199,7 +200,7 @@ func (s *Script) restarting() (by string, busy bool) {
 // a zombie keeps its id. If another stop script holds the lock, its request has the same effect.
 func (s *Script) cancelStart() (withdraw func()) {
 	release, err := s.Store.Lock(CancelFile, fmt.Sprintf("pid=%d\n", s.PID))
-	if !isLocked(err) {
+	if !IsLocked(err) {
 		s.logError(err)
 	}
 	return func() {
