@@ -281,6 +281,7 @@ func (x remedyFinder) nodeRemedy(verb string) []button {
 	if x.scope.state.conf.Node(x.object) == nil {
 		return nil
 	}
+	// peer returns nil for a node that luci does not know, which reachable reports as an error.
 	if !byOthers && x.scope.state.peer(x.object).reachable() != nil {
 		return nil
 	}

@@ -31,8 +31,8 @@ import (
 const (
 	// connectLimit bounds the connection, and again the handshake.
 	connectLimit = 15 * time.Second
-	// callLimit outlasts the five minutes after which luci gives up on an action.
-	callLimit = 7 * time.Minute
+	// getLimit bounds a GET. It outlasts the five minutes after which luci gives up on an action.
+	getLimit = 7 * time.Minute
 	// maxAnswer is in bytes.
 	maxAnswer = 32 << 20
 
@@ -180,7 +180,7 @@ func (c *Cluster) Close() { c.web.CloseIdleConnections() }
 
 // get makes one request. A refusal is a *webapi.Error.
 func get[Out any](ctx context.Context, c *Cluster, path string) (out Out, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callLimit)
+	ctx, cancel := context.WithTimeout(ctx, getLimit)
 	defer cancel()
 	res, err := c.send(ctx, http.MethodGet, path, "application/json", nil)
 	if err != nil {
@@ -193,7 +193,8 @@ func get[Out any](ctx context.Context, c *Cluster, path string) (out Out, err er
 	return out, nil
 }
 
-// Call implements rpc.Endpoint. It sends no user name, because luci takes that from the token.
+// Call implements rpc.Endpoint. It sends no user name, because luci takes that from the token. It needs no limit
+// of its own, because rpc.Operation.Run puts that of the operation into ctx.
 func (c *Cluster) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
 	options := url.Values{"yes": {strconv.FormatBool(r.Yes)}, "confirmed": r.Confirmed, "call": {r.Call}}
 	path := "/clusters/" + url.PathEscape(c.Name) + "/" + url.PathEscape(r.Operation) + "?" + options.Encode()

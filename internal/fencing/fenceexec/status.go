@@ -39,6 +39,7 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	case slices.Contains(declared, "status"):
 		return r.Run(ctx, s)
 	case slices.Contains(declared, "monitor"):
+		// The action is never the first line, because package method puts it after the line with the node's name.
 		s.Stdin = bytes.Replace(s.Stdin, []byte("\naction=status\n"), []byte("\naction=monitor\n"), 1)
 		ev := r.Run(ctx, s)
 		if ev.Exit != 0 {

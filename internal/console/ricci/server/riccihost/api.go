@@ -35,6 +35,7 @@ type nodeAPI struct {
 
 // Call implements rpc.Endpoint. It refuses a request for another cluster, and logs who changes something.
 func (n nodeAPI) Call(ctx context.Context, r rpc.Request, progress func(string)) (rpc.Reply, error) {
+	// Only a trusted client can cause this warning: the listener passes on a guest's request without a cluster.
 	if r.Cluster != "" {
 		if own := n.configApply.OwnCluster(ctx); own != nil && own.Name != r.Cluster {
 			n.log.Warnf("refusing a request for cluster %.40q: this node belongs to %q", r.Cluster, own.Name)
