@@ -59,8 +59,8 @@ func Current(files platform.FS) *Reason {
 	return &r
 }
 
-// HasBegun reports whether this node is known to have been taken out already. If it is not, a check that finds a reason
-// must still stop corosync.
+// HasBegun reports whether this node is known to have been taken out already. If it is not, a check that finds a
+// reason must still stop corosync.
 func HasBegun(files platform.FS) bool {
 	r := Current(files)
 	return r != nil && !r.unknown

@@ -53,10 +53,12 @@ func TestManual(t *testing.T) {
 		{"GFS/GFS2", "Name", "ZHA-GFS", "Mount Point", "/var/www/html", "Device, Label or UUID", "/dev/ha"},
 		{"IP Address", "IP Address", "172.17.16.3", "Netmask Bits (optional)", "24"},
 	} {
-		b.click("Services", "Shared Resources", "Add a Resource").fill("Resource", r[0]).click("Continue").fill(r[1:]...).click("Submit")
+		b.click("Services", "Shared Resources", "Add a Resource").
+			fill("Resource", r[0]).click("Continue").fill(r[1:]...).click("Submit")
 	}
-	b.click("Services", "Failover Domains", "Add a Domain").fill("Name", "ZHA_FAILOVER", "No Failback", "on", "CNODE1 > Member", "on",
-		"CNODE2 > Member", "on").click("Create")
+	b.click("Services", "Failover Domains", "Add a Domain").
+		fill("Name", "ZHA_FAILOVER", "No Failback", "on", "CNODE1 > Member", "on",
+			"CNODE2 > Member", "on").click("Create")
 	b.click("Config", "Quorum Disk").fill("Use a Quorum Disk", "on", "Label", "QDISK", "Path to Program",
 		"ping -c1 gw").click("Review and Apply")
 	b.sees("--addheuristic program='ping -c1 gw'", `+ <quorumd label="QDISK">`)
@@ -115,7 +117,8 @@ func TestForms(t *testing.T) {
 	b.click("Edit: 10.0.0.1/24").fill("Netmask Bits (optional)", "16", "Monitor Link", "").click("Submit")
 	gives(`address="10.0.0.1/16" monitor_link="0"`, `ref="10.0.0.1/16"`, "next-hush")
 
-	b.click("Services", "Failover Domains", "Edit").fill("Prioritized", "on", "n2 > Member", "on", "n2 > Priority", "500").
+	b.click("Services", "Failover Domains", "Edit").
+		fill("Prioritized", "on", "n2 > Member", "on", "n2 > Priority", "500").
 		click("Submit").sees("100")
 	b.fill("n2 > Priority", "5").click("Submit")
 	for _, name := range []string{"a", "b"} {

@@ -313,7 +313,8 @@ func TestForms_DefaultsOfTheNode(t *testing.T) {
 	c := newConsole(t)
 	n := c.manageStopped(sample("c", "n1"), "n1")[0]
 	n.Write("/etc/os-release", "PRETTY_NAME=\"SLES 15\"\nID=\"sles\"\nID_LIKE=\"suse\"\n")
-	b := c.as(root).click("c", "Services", "Shared Resources", "Add a Resource").fill("Resource", "Apache").click("Continue").sees("SLES 15")
+	b := c.as(root).click("c", "Services", "Shared Resources", "Add a Resource").
+		fill("Resource", "Apache").click("Continue").sees("SLES 15")
 	b.fill("Name", "www").click("Submit").apply()
 	n.has(t, `<apache name="www" server_root="/etc/apache2" config_file="httpd.conf"/>`)
 }

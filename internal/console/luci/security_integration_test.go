@@ -28,7 +28,8 @@ func TestNodesOfAnotherCluster(t *testing.T) {
 
 	// A removed cluster still trusts luci. That is not enough to get it back.
 	b.click("All Clusters", "Remove from luci", "Remove")
-	admin := c.as(root).click("Add an Existing Cluster").enter(1, ours, "guess").click("Connect", "Trust and Continue").
+	admin := c.as(root).click("Add an Existing Cluster").enter(1, ours, "guess").
+		click("Connect", "Trust and Continue").
 		sees("wrong password")
 	admin.enter(1, ours, ricciPassword).click("Connect").sees("Connect Nodes")
 	b.open("/cluster/c/").sees("Not Found")

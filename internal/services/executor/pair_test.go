@@ -453,7 +453,7 @@ func TestPair_Standby(t *testing.T) {
 		{"a new primary ends only the follow of this instance", canceled{ownRoutine: true}, func(b *bench) any {
 			return b.canceledBy(func() { b.pairs.driveStandby(b.l, b.r) })
 		}},
-		{"a promotion spares a look at the data only while that lasts", canceled{ownRoutine: true}, func(b *bench) any {
+		{"a promotion spares a look at the data only while it lasts", canceled{ownRoutine: true}, func(b *bench) any {
 			b.give(0, api.ServiceStopped)
 			b.keep()
 			return b.canceledBy(func() { b.sequences.cancelRoutine(b.l) })

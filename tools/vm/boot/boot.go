@@ -189,7 +189,7 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 	s := &session{cfg: cfg, report: &Report{Results: make([]Result, len(cfg.Commands))}, start: start}
 	runErr := s.follow(listener)
 	cancel()
-	<-exited // The emulator was killed, so its exit status says nothing.
+	_ = <-exited // The emulator was killed, so its exit status says nothing.
 	s.report.Total = time.Since(start)
 	if runErr != nil {
 		text, _ := os.ReadFile(filepath.Join(dir, "console"))

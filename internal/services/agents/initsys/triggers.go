@@ -22,26 +22,26 @@ const triggerDir = "/var/lib/haobox/triggers"
 
 // RememberTriggers adds the enabled triggers of the unit to its file in triggerDir, so that the agent still starts
 // them once they are disabled. It never removes a name.
-func (f *UnitGroup) RememberTriggers(files platform.FS) error {
-	known, all, err := f.wantedTriggers(files)
+func (g *UnitGroup) RememberTriggers(files platform.FS) error {
+	known, all, err := g.wantedTriggers(files)
 	if err == nil && len(all) > len(known) {
-		err = writeFile(files, path.Join(triggerDir, f.Unit.Name), []byte(strings.Join(all, "\n")+"\n"))
+		err = writeFile(files, path.Join(triggerDir, g.Unit.Name), []byte(strings.Join(all, "\n")+"\n"))
 	}
 	if err != nil {
-		return fmt.Errorf("record the triggers of %s: %w", f.Unit.Name, err)
+		return fmt.Errorf("record the triggers of %s: %w", g.Unit.Name, err)
 	}
 	return nil
 }
 
 // wantedTriggers returns the triggers that are on record, and those together with the ones that are enabled now.
-func (f *UnitGroup) wantedTriggers(files platform.FS) (known, all []string, err error) {
-	text, err := files.ReadFile(path.Join(triggerDir, f.Unit.Name))
+func (g *UnitGroup) wantedTriggers(files platform.FS) (known, all []string, err error) {
+	text, err := files.ReadFile(path.Join(triggerDir, g.Unit.Name))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, err
 	}
 	known = strings.Fields(string(text))
 	all = slices.Clone(known)
-	for _, t := range f.Triggers {
+	for _, t := range g.Triggers {
 		enabled := t.File == "enabled" // File is the state of the unit file.
 		if enabled && !slices.Contains(all, t.Name) {
 			all = append(all, t.Name)
