@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
 )
@@ -87,7 +90,13 @@ func TestLoseSystems(t *testing.T) {
 func TestLoseSystems_Roles(t *testing.T) {
 	t.Parallel()
 	losses, _ := LoseSystems(Config{Conf: roleScene(t, 2, synchronousServices).conf, Rules: resource.Builtin()})
-	if len(losses) < 2 || losses[0].Seconds == 0 || fmt.Sprint(losses[0].Down, losses[1].Down) != "[] [service:db]" {
-		t.Errorf("got %v, want a failover after a shutdown, and a person for service:db after a crash", losses)
+	if len(losses) < 2 || losses[0].Seconds == 0 {
+		t.Fatalf("got %v, want a failover after a shutdown, and the result of a crash", losses)
+	}
+	type down struct{ AfterShutdown, AfterCrash []string }
+	want := down{AfterCrash: []string{"service:db"}}
+	got := down{AfterShutdown: losses[0].Down, AfterCrash: losses[1].Down}
+	if diff := cmp.Diff(want, got, cmpopts.EquateEmpty()); diff != "" {
+		t.Errorf("the services that stay down (-want +got):\n%s", diff)
 	}
 }

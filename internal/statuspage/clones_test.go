@@ -1,10 +1,11 @@
 package statuspage
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -33,77 +34,85 @@ func TestClones(t *testing.T) {
 	}
 	same, none := resource.Digest{Name: "fsync", Sum: 1}, api.InstanceData{}
 	for _, tc := range []struct {
-		name           string
-		change         func(parts)
-		problems, text string
+		name     string
+		change   func(parts)
+		problems []gist
+		text     string
 	}{
-		{"all is well", func(parts) {}, "", "CNODE1 promoted; CNODE2 synchronous standby (lag 20 KiB)"},
-		{"it does not stream", alone, "2 no-failover db, 2 not-streaming pg@CNODE2", "a failover is not possible now"},
+		{"all is well", func(parts) {}, nil, "CNODE1 promoted; CNODE2 synchronous standby (lag 20 KiB)"},
+		{"it does not stream", alone, []gist{bad("no-failover", "db"), bad("not-streaming", "pg@CNODE2")},
+			"a failover is not possible now"},
 		{"it has just started", func(p parts) { alone(p); p.standby.Transition = now },
-			"1 no-failover db, 1 not-streaming pg@CNODE2", "a failover is not possible now"},
+			[]gist{busy("no-failover", "db"), busy("not-streaming", "pg@CNODE2")}, "a failover is not possible now"},
 		{"its node is on standby", func(p parts) {
 			alone(p)
 			stop(p.standby, api.WaitForStandby, "CNODE2")
 			p.Status.Nodes[1].Standby = true
-		}, "2 no-failover db, 1 node-standby CNODE2", "CNODE2 stopped"},
+		}, []gist{bad("no-failover", "db"), busy("node-standby", "CNODE2")}, "CNODE2 stopped"},
 		{"a spare instance", func(p parts) { ocf(p); stop(p.standby, api.WaitForVacancy, "") },
-			"", "no other instance"},
+			nil, "no other instance"},
 		{"an attempt does not end the problem", func(p parts) {
 			ocf(p)
 			p.standby.State, p.standby.Role, p.standby.Reason = api.ServiceStarting, "", "no host answers"
-		}, "2 wait-retry pg@CNODE2", "no host answers"},
+		}, []gist{bad("wait-retry", "pg@CNODE2")}, "no host answers"},
 		{"no instance may run", func(p parts) {
 			stop(p.db, api.WaitForInstance, "CNODE1")
 			stop(p.primary, api.WaitForCondition, "site=east")
 			stop(p.standby, api.WaitForCondition, "site=east")
 			p.primary.Wait.Remedy = "make site=east true for a node"
-		}, "2 wait-place pg@CNODE1, 1 wait-dependency db", "make site=east true"},
+		}, []gist{bad("wait-place", "pg@CNODE1"), busy("wait-dependency", "db")}, "make site=east true"},
 		{"none is eligible", func(p parts) { stop(p.db, api.WaitForPromotable, "CNODE1") },
-			"2 wait-eligible db", "haobox service promote db NODE --accept-loss"},
+			[]gist{bad("wait-eligible", "db")}, "haobox service promote db NODE --accept-loss"},
 		{"data and record disagree", func(p parts) { stop(p.db, api.WaitForDecision, "CNODE1") },
-			"2 wait-decision db", "haobox service promote db NODE --accept-loss"},
+			[]gist{bad("wait-decision", "db")}, "haobox service promote db NODE --accept-loss"},
 		{"one instance holds everything", func(p parts) {
 			stop(p.db, api.WaitForDecision, "CNODE1")
 			seen(none, api.InstanceData{Complete: true})(p)
-		}, "2 wait-decision db", `"haobox service promote db CNODE2"`},
-		{"the standby is unfit", seen(none, sick(resource.Health{Unfit: "full"})), "2 standby-unfit pg@CNODE2",
+		}, []gist{bad("wait-decision", "db")}, `"haobox service promote db CNODE2"`},
+		{"the standby is unfit", seen(none, sick(resource.Health{Unfit: "full"})),
+			[]gist{bad("standby-unfit", "pg@CNODE2")},
 			"a failover to CNODE2 would fail now"},
 		{"its node is ready for nothing", func(p parts) { p.Status.Nodes[1].Lacks = []api.Shortfall{{Text: "full"}} },
-			"2 node-not-ready CNODE2", "a failover to CNODE2 would fail now"},
+			[]gist{bad("node-not-ready", "CNODE2")}, "a failover to CNODE2 would fail now"},
 		{"its node cannot start the role", func(p parts) {
 			p.Status.Nodes[1].Lacks = []api.Shortfall{{Service: p.db.Name}}
-		}, "2 node-not-ready CNODE2", "a failover to CNODE2 would fail now"},
+		}, []gist{bad("node-not-ready", "CNODE2")}, "a failover to CNODE2 would fail now"},
 		{"its node cannot start another service", func(p parts) {
 			p.Status.Nodes[1].Lacks = []api.Shortfall{{Service: "service:other"}}
-		}, "2 node-not-ready CNODE2", "lose no commit"},
-		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})), "2 disk-stalled pg@CNODE2",
+		}, []gist{bad("node-not-ready", "CNODE2")}, "lose no commit"},
+		{"the standby is stalled", seen(none, sick(resource.Health{Stalled: "frozen"})),
+			[]gist{bad("disk-stalled", "pg@CNODE2")},
 			"a failover to CNODE2 would fail now"},
 		{"the standby is stale", seen(none, api.InstanceData{Stale: true}),
-			"1 standby-stale pg@CNODE2", "lose no commit"},
+			[]gist{busy("standby-stale", "pg@CNODE2")}, "lose no commit"},
 		{"the agent has problems", seen(sick(resource.Health{Problems: []resource.Problem{
 			{Kind: "archive", Text: "it fails", Remedy: "repair"}, {Kind: "slot", Text: "one", Minor: true},
-		}}), none), "2 archive pg@CNODE1, 1 slot pg@CNODE1", "pg@CNODE1: it fails"},
-		{"some commits do not wait", seen(finds("async", "commits of role a"), none), "1 async pg@CNODE1",
+		}}), none), []gist{bad("archive", "pg@CNODE1"), busy("slot", "pg@CNODE1")}, "pg@CNODE1: it fails"},
+		{"some commits do not wait", seen(finds("async", "commits of role a"), none),
+			[]gist{busy("async", "pg@CNODE1")},
 			"a failover to CNODE2 may lose commits of role a"},
-		{"the standby does not flush", seen(none, finds("fsync", "some")), "1 fsync pg@CNODE2", "may lose some"},
+		{"the standby does not flush", seen(none, finds("fsync", "some")), []gist{busy("fsync", "pg@CNODE2")},
+			"may lose some"},
 		{"the primary could not be asked", seen(finds(resource.ProblemUnchecked, ""), none),
-			"1 failover-unchecked pg@CNODE1", "it is unknown whether"},
+			[]gist{busy("failover-unchecked", "pg@CNODE1")}, "it is unknown whether"},
 		{"the standby is bypassed", func(p parts) { alone(p); seen(finds(resource.ProblemBypassed, ""), none)(p) },
-			"2 no-failover db, 1 standby-bypassed pg@CNODE1", "a failover is not possible now"},
+			[]gist{bad("no-failover", "db"), busy("standby-bypassed", "pg@CNODE1")}, "a failover is not possible now"},
 		{"the standby lacks a slot", seen(sick(resource.Health{Slots: []string{"a", "b"}}),
-			sick(resource.Health{Slots: []string{"a", "c"}})), "1 logical-slot pg@CNODE2", "may lose them: b;"},
+			sick(resource.Health{Slots: []string{"a", "c"}})), []gist{busy("logical-slot", "pg@CNODE2")},
+			"may lose them: b;"},
 		{"the settings differ", seen(settings(same, resource.Digest{Name: "b", Sum: 1}),
 			settings(resource.Digest{Name: "a"}, same, resource.Digest{Name: "b", Sum: 2})),
-			"1 settings-differ pg@CNODE2", "differs from the primary in a, b;"},
+			[]gist{busy("settings-differ", "pg@CNODE2")}, "differs from the primary in a, b;"},
 		{"they admit other clients", seen(settings(resource.Digest{Name: resource.ClientsDigest}),
 			settings(resource.Digest{Name: resource.ClientsDigest, Sum: 1})),
-			"2 client-rules-differ pg@CNODE2", "may refuse clients"},
+			[]gist{bad("client-rules-differ", "pg@CNODE2")}, "may refuse clients"},
 		{"one does not say whom it admits",
-			seen(settings(same), settings(same, resource.Digest{Name: resource.ClientsDigest})), "", "lose no commit"},
+			seen(settings(same), settings(same, resource.Digest{Name: resource.ClientsDigest})), nil,
+			"lose no commit"},
 		{"the agent names the kind of a stall", seen(sick(resource.Health{Stalled: "full",
 			Problems: []resource.Problem{{Kind: "disk-full", Text: "full", Remedy: "free"}}}), none),
-			"2 disk-full pg@CNODE1", "pg@CNODE1: full"},
-		{"one has not reported its settings", seen(settings(same), none), "", "lose no commit"},
+			[]gist{bad("disk-full", "pg@CNODE1")}, "pg@CNODE1: full"},
+		{"one has not reported its settings", seen(settings(same), none), nil, "lose no commit"},
 	} {
 		f, old := well(), now.Add(-time.Hour)
 		f.Status.Services = []api.Service{
@@ -119,13 +128,12 @@ func TestClones(t *testing.T) {
 		all := f.Status.Services
 		tc.change(parts{&f, &all[0], &all[1], &all[2]})
 		p := Judge(f)
-		var got []string
-		for _, x := range p.Problems {
-			got = append(got, fmt.Sprint(int(x.Level), " ", x.Kind, " ", x.Object))
+		if diff := cmp.Diff(tc.problems, gistsOf(p.Problems)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
 		}
 		text := p.Text(View{Now: now})
-		if strings.Join(got, ", ") != tc.problems || len(p.Services) != 2 || !strings.Contains(text, tc.text) {
-			t.Errorf("%s: got %q, want %q and %q in\n%s", tc.name, got, tc.problems, tc.text, text)
+		if len(p.Services) != 2 || !strings.Contains(text, tc.text) {
+			t.Errorf("%s: want two services and %q in\n%s", tc.name, tc.text, text)
 		}
 	}
 }

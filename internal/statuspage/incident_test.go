@@ -35,47 +35,76 @@ func TestIncidents(t *testing.T) {
 		{Name: "a", WaitsOn: "b"}, {Name: "b", WaitsOn: "a"},
 		{Name: "db", Promotes: []string{"pg"}}, {Name: "pg", Instances: []Instance{{Name: "pg@n2", Node: "n2"}}},
 	}
+	// incident has the cause, which is a fence device or a problem, and how many problems belong to it.
+	type incident struct {
+		Device   string
+		Kind     api.ProblemKind
+		Object   string
+		Problems int
+	}
 	for _, tc := range []struct {
 		name, problems string
 		nodes          []Node
-		// want has the cause of each incident, and how many problems belong to it.
-		want []string
+		want           []incident
 	}{
 		{"a wrong password and a crash",
 			"node-offline:n2 node-unfenced:n2 fencing-broken:n1 events-off:n1 wait-fencing:n2 -wait-dependency:app",
-			faults("zvm", "zvm"), []string{"device zvm 6"}},
+			faults("zvm", "zvm"), []incident{{Device: "zvm", Problems: 6}}},
 		{"two devices", "fencing-broken:n1 fencing-broken:n2", faults("pdu1", "pdu2"),
-			[]string{"device pdu1 1", "device pdu2 1"}},
+			[]incident{
+				{Device: "pdu1", Problems: 1},
+				{Device: "pdu2", Problems: 1},
+			}},
 		{"a node that was fenced by its second method", "node-offline:n2 fencing-broken:n2", faults("a", "a"),
-			[]string{"node-offline:n2 1", "device a 1"}},
+			[]incident{
+				{Kind: "node-offline", Object: "n2", Problems: 1},
+				{Device: "a", Problems: 1},
+			}},
 		{"a missing secret", "fencing-broken:n1 secret-missing:n2 events-off:n2", faults("zvm", "zvm"),
-			[]string{"secret-missing:n2 3"}},
+			[]incident{{Kind: "secret-missing", Object: "n2", Problems: 3}}},
 		{"no device is named", "node-offline:n2 node-unfenced:n2 fencing-broken:n1 wait-fencing:n2", nil,
-			[]string{"node-unfenced:n2 3", "fencing-broken:n1 1"}},
+			[]incident{
+				{Kind: "node-unfenced", Object: "n2", Problems: 3},
+				{Kind: "fencing-broken", Object: "n1", Problems: 1},
+			}},
 		{"fencing is under way", "node-offline:n2 wait-fencing:n2 -node-unfenced:n2", faults("zvm", "zvm"),
-			[]string{"node-offline:n2 3"}},
+			[]incident{{Kind: "node-offline", Object: "n2", Problems: 3}}},
 		{"maintenance", "node-offline:n2 disarmed: disarmed: node-unfenced:n2 wait-maintenance:", faults("zvm", "zvm"),
-			[]string{"disarmed: 5"}},
+			[]incident{{Kind: "disarmed", Problems: 5}}},
 		{"no quorum", "no-quorum: node-offline:n2 node-offline:n3 service-down:web -node-unfenced:n2", nil,
-			[]string{"no-quorum: 5"}},
+			[]incident{{Kind: "no-quorum", Problems: 5}}},
 		{"two nodes fail", "node-offline:n2 node-offline:n3 wait-place:web", nil,
-			[]string{"node-offline:n2 2", "node-offline:n3 1"}},
+			[]incident{
+				{Kind: "node-offline", Object: "n2", Problems: 2},
+				{Kind: "node-offline", Object: "n3", Problems: 1},
+			}},
 		{"the worst effect counts", "service-failed:x wait-place:web -service-frozen:y -node-standby:n2", nil,
-			[]string{"node-standby:n2 2", "service-failed:x 1", "service-frozen:y 1"}},
-		{"the standby's node is gone", "no-failover:db node-offline:n2", nil, []string{"node-offline:n2 2"}},
-		{"commits wait for it", "commits-wait:db node-unfenced:n2", nil, []string{"node-unfenced:n2 2"}},
-		{"services wait for each other", "wait-dependency:a wait-dependency:b", nil, []string{"wait-dependency:b 2"}},
+			[]incident{
+				{Kind: "node-standby", Object: "n2", Problems: 2},
+				{Kind: "service-failed", Object: "x", Problems: 1},
+				{Kind: "service-frozen", Object: "y", Problems: 1},
+			}},
+		{"the standby's node is gone", "no-failover:db node-offline:n2", nil,
+			[]incident{{Kind: "node-offline", Object: "n2", Problems: 2}}},
+		{"commits wait for it", "commits-wait:db node-unfenced:n2", nil,
+			[]incident{{Kind: "node-unfenced", Object: "n2", Problems: 2}}},
+		{"services wait for each other", "wait-dependency:a wait-dependency:b", nil,
+			[]incident{{Kind: "wait-dependency", Object: "b", Problems: 2}}},
 		{"kinds of a newer release", "new:n1 new:n2 node-offline:n1", nil,
-			[]string{"new:n1 1", "new:n2 1", "node-offline:n1 1"}},
+			[]incident{
+				{Kind: "new", Object: "n1", Problems: 1},
+				{Kind: "new", Object: "n2", Problems: 1},
+				{Kind: "node-offline", Object: "n1", Problems: 1},
+			}},
 	} {
 		p := Page{Complete: true, Problems: problemsOf(tc.problems), Nodes: tc.nodes, Services: services}
-		var got []string
+		var got []incident
 		for _, x := range p.Incidents() {
-			cause := string(x.Cause.Kind) + ":" + x.Cause.Object
+			each := incident{Kind: x.Cause.Kind, Object: x.Cause.Object, Problems: len(x.Problems)}
 			if x.Fault != nil {
-				cause = "device " + x.Fault.Device
+				each = incident{Device: x.Fault.Device, Problems: len(x.Problems)}
 			}
-			got = append(got, fmt.Sprint(cause, " ", len(x.Problems)))
+			got = append(got, each)
 		}
 		if diff := cmp.Diff(tc.want, got); diff != "" {
 			t.Errorf("%s:\n%s", tc.name, diff)

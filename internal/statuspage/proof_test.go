@@ -1,9 +1,10 @@
 package statuspage
 
 import (
-	"fmt"
-	"strings"
+	"regexp"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -24,40 +25,51 @@ func TestProofs(t *testing.T) {
 		}
 		return s
 	}
+	type problem struct {
+		Level api.Level
+		Kind  api.ProblemKind
+	}
 	member := status{Member: true}
 	for _, tc := range []struct {
 		name          string
 		status        status
 		alone, victim bool
 		proven        bool
-		// want is the level, the kind, and then a part of the text and the remedy.
-		want, part string
+		want          []problem
+		// text and remedy are regular expressions for those of the problem.
+		text, remedy string
 	}{
 		{name: "proven", status: with(member, works), proven: true},
 		{name: "behind fence_kdump", status: with(member, untold, works), proven: true},
-		{name: "no method", want: "2 fencing-missing"},
+		{name: "no method", want: []problem{{Level: api.LevelBad, Kind: "fencing-missing"}}},
 		{name: "the only node needs none", alone: true},
 		{name: "away", status: with(status{})},
-		{name: "first proof", status: with(member), want: "1 fencing-unproven", part: "in progress|."},
-		{name: "switched off", status: with(status{Member: true, WaitReason: "why"}), want: "1 fencing-unproven",
-			part: `why|run "haobox fence check"`},
+		{name: "first proof", status: with(member), want: []problem{{Level: api.LevelBusy, Kind: "fencing-unproven"}},
+			text: "in progress$", remedy: "^$"},
+		{name: "switched off", status: with(status{Member: true, WaitReason: "why"}),
+			want: []problem{{Level: api.LevelBusy, Kind: "fencing-unproven"}},
+			text: "why$", remedy: `^run "haobox fence check"`},
 		{name: "by itself", status: with(status{Member: true, SelfChecked: true}, works),
-			want: "1 fencing-unproven"},
-		{name: "cannot tell", status: with(member, untold), want: "1 fencing-unproven",
-			part: "it has no status|use"},
+			want: []problem{{Level: api.LevelBusy, Kind: "fencing-unproven"}}},
+		{name: "cannot tell", status: with(member, untold),
+			want: []problem{{Level: api.LevelBusy, Kind: "fencing-unproven"}},
+			text: "it has no status$", remedy: "^use"},
 		{name: "changed", status: with(status{Member: true, ConfigChanged: true}, fails),
-			want: "1 fencing-changed"},
-		{name: "old", status: with(status{Member: true, Expired: true}, works), want: "1 fencing-proof-old"},
-		{name: "failed", status: with(member, fails), want: "2 fencing-broken",
-			part: "a cannot be fenced: device d, checked by b: no guest"},
+			want: []problem{{Level: api.LevelBusy, Kind: "fencing-changed"}}},
+		{name: "old", status: with(status{Member: true, Expired: true}, works),
+			want: []problem{{Level: api.LevelBusy, Kind: "fencing-proof-old"}}},
+		{name: "failed", status: with(member, fails), want: []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
+			text: "a cannot be fenced: device d, checked by b: no guest"},
 		{name: "a victim", status: with(status{}, fails), victim: true},
-		{name: "one method", status: with(member, works, fails), proven: true, want: "2 fencing-broken",
-			part: "by method 2"},
+		{name: "one method", status: with(member, works, fails), proven: true,
+			want: []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
+			text: "by method 2"},
 		{name: "password", status: with(member, answer("1", api.OutcomeFailed, "BAD_USER_PW")),
-			want: "2 fencing-broken",
-			part: "|correct the password"},
-		{name: "authority", status: with(member, answer("1", api.OutcomeDenied, "no")), want: "2 fencing-broken",
-			part: "--retry-password"},
+			want:   []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
+			remedy: "^correct the password"},
+		{name: "authority", status: with(member, answer("1", api.OutcomeDenied, "no")),
+			want:   []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
+			remedy: "--retry-password"},
 	} {
 		tc.status.Name = "a"
 		f, p := Facts{Proofs: []status{tc.status}}, &Page{}
@@ -68,12 +80,21 @@ func TestProofs(t *testing.T) {
 			f.Domain.Victims = []cluster.NodeID{1}
 		}
 		p.judgeProofs(f)
-		got, text := "", ""
+		var got []problem
 		for _, x := range p.Problems {
-			got, text = got+fmt.Sprint(int(x.Level), " ", x.Kind), x.Text+"|"+x.Remedy+"."
+			got = append(got, problem{Level: x.Level, Kind: x.Kind})
+			if !regexp.MustCompile(tc.text).MatchString(x.Text) {
+				t.Errorf("%s: the text is %q, want %q", tc.name, x.Text, tc.text)
+			}
+			if !regexp.MustCompile(tc.remedy).MatchString(x.Remedy) {
+				t.Errorf("%s: the remedy is %q, want %q", tc.name, x.Remedy, tc.remedy)
+			}
 		}
-		if got != tc.want || !strings.Contains(text, tc.part) || f.proven("a") != tc.proven {
-			t.Errorf("%s: %q, %q, proven: %v", tc.name, got, text, f.proven("a"))
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
+		}
+		if f.proven("a") != tc.proven {
+			t.Errorf("%s: proven is %t", tc.name, !tc.proven)
 		}
 	}
 }

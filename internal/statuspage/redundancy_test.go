@@ -1,10 +1,11 @@
 package statuspage
 
 import (
-	"fmt"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
@@ -42,8 +43,15 @@ func TestNoRedundancy_OfAService(t *testing.T) {
 	}
 }
 
-// play lets three minutes pass after each change, and returns the alerts with the number of their change.
-func play(f Facts, changes ...func(*Facts)) (alerts []string, last *Page) {
+// alerted is an event about a problem, with the number of the change that it follows.
+type alerted struct {
+	Change  int
+	Event   api.EventKind
+	Problem api.ProblemKind
+}
+
+// play lets three minutes pass after each change, and returns the alerts.
+func play(f Facts, changes ...func(*Facts)) (alerts []alerted, last *Page) {
 	for i, change := range changes {
 		change(&f)
 		for range 12 {
@@ -51,7 +59,7 @@ func play(f Facts, changes ...func(*Facts)) (alerts []string, last *Page) {
 			f.Now, last = f.Now.Add(AlertDelay), Judge(f)
 			f.Memory, events = f.Memory.Step(f, last)
 			for _, e := range events {
-				alerts = append(alerts, fmt.Sprint(i, " ", e.Kind, " ", e.Problem.Kind))
+				alerts = append(alerts, alerted{Change: i, Event: e.Kind, Problem: e.Problem.Kind})
 			}
 		}
 	}
@@ -79,8 +87,12 @@ func TestNoRedundancy_EndsBesideAChosenReason(t *testing.T) {
 		strands(f, "no other node may run service:web")
 		f.Proofs[0].ConfigChanged = true
 	}, func(f *Facts) { f.Proofs[0].ConfigChanged = false })
-	if want := []string{"0 problem-began no-redundancy", "1 problem-ended no-redundancy"}; !slices.Equal(got, want) {
-		t.Errorf("the alerts are %q, want %q", got, want)
+	want := []alerted{
+		{Change: 0, Event: api.EventProblemBegan, Problem: KindNoRedundancy},
+		{Change: 1, Event: api.EventProblemEnded, Problem: KindNoRedundancy},
+	}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Errorf("the alerts (-want +got):\n%s", diff)
 	}
 }
 
@@ -116,9 +128,12 @@ func TestProblem_EndsOnlyWithItsCause(t *testing.T) {
 				t.Errorf("%s has left the list: %v", kind, p.Problems)
 			}
 			got, _ := play(well(), append(steps, heal)...)
-			want := []string{"0 problem-began " + string(kind), "2 problem-ended " + string(kind)}
-			if !slices.Equal(got, want) {
-				t.Errorf("the alerts are %q, want %q", got, want)
+			want := []alerted{
+				{Change: 0, Event: api.EventProblemBegan, Problem: kind},
+				{Change: 2, Event: api.EventProblemEnded, Problem: kind},
+			}
+			if diff := cmp.Diff(want, got); diff != "" {
+				t.Errorf("the alerts (-want +got):\n%s", diff)
 			}
 		}
 	}

@@ -1,13 +1,30 @@
 package statuspage
 
 import (
-	"fmt"
 	"regexp"
-	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
 )
+
+// gist is a problem without its texts.
+type gist struct {
+	Level  api.Level
+	Kind   api.ProblemKind
+	Object string
+}
+
+func busy(kind api.ProblemKind, object string) gist { return gist{api.LevelBusy, kind, object} }
+func bad(kind api.ProblemKind, object string) gist  { return gist{api.LevelBad, kind, object} }
+
+func gistsOf(problems []api.Problem) (all []gist) {
+	for _, x := range problems {
+		all = append(all, gist{Level: x.Level, Kind: x.Kind, Object: x.Object})
+	}
+	return all
+}
 
 // TestReports: what three nodes say about themselves becomes one line for each fault.
 func TestReports(t *testing.T) {
@@ -21,46 +38,49 @@ func TestReports(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(f *Facts, r []api.NodeReport)
-		want   string
+		want   []gist
+		// text is a regular expression for the text of the problem.
+		text string
 	}{
-		{"all is well", func(*Facts, []api.NodeReport) {}, ``},
-		{"an older release", func(f *Facts, r []api.NodeReport) { f.Reports = r[:2] }, `1 no-report c: .*`},
+		{"all is well", func(*Facts, []api.NodeReport) {}, nil, ``},
+		{"an older release", func(f *Facts, r []api.NodeReport) { f.Reports = r[:2] }, []gist{busy("no-report", "c")},
+			`.*`},
 		{"an offline node", func(f *Facts, r []api.NodeReport) { f.Reports, f.Status.Nodes[2].Online = r[:2], false },
-			``},
-		{"no fenced", func(f *Facts, _ []api.NodeReport) { f.Reports = nil }, ``},
+			nil, ``},
+		{"no fenced", func(f *Facts, _ []api.NodeReport) { f.Reports = nil }, nil, ``},
 		{"another version", func(_ *Facts, r []api.NodeReport) { r[1].Version = 5 },
-			`2 configs-differ : .*a has version 4, b has version 5.*`},
+			[]gist{bad("configs-differ", "")}, `.*a has version 4, b has version 5.*`},
 		{"a change under way", func(_ *Facts, r []api.NodeReport) { r[1].Version, r[1].Config.Lasting = 5, false },
-			`1 configs-differ .*`},
+			[]gist{busy("configs-differ", "")}, `.*`},
 		{"another content", func(_ *Facts, r []api.NodeReport) { r[2].Sum = "other" },
-			`2 configs-differ : cluster.conf on c differs from that on a.*`},
+			[]gist{bad("configs-differ", "")}, `cluster.conf on c differs from that on a.*`},
 		{"a problem of two", func(_ *Facts, r []api.NodeReport) {
 			r[0].Problems = []api.Problem{{Level: api.LevelBusy, Kind: "new"}}
 			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: "new", Text: "worse"}}
-		}, `2 new : worse`},
+		}, []gist{bad("new", "")}, `worse`},
 		{"a rival", func(_ *Facts, r []api.NodeReport) {
 			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
-		}, `2 rival b: `},
+		}, []gist{bad("rival", "b")}, ``},
 		{"a rival that a fresh search no longer finds", func(f *Facts, r []api.NodeReport) {
 			f.RivalsFresh, r[1].Problems = true, []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
-		}, ``},
+		}, nil, ``},
 		{"the link of one node", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")
-		}, `2 link-down link 1: corosync link 1 is down on c,.*`},
+		}, []gist{bad("link-down", "link 1")}, `corosync link 1 is down on c,.*`},
 		{"the link of a pair", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links = dead(false, "b"), dead(false, "a")
 		},
-			`1 link-down .* down between a and b,.*`},
+			[]gist{busy("link-down", "link 1")}, `.* down between a and b,.*`},
 		{"a link that loses frames", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links = []api.LinkFault{{Peer: "c", LossPercent: 9}}
 			r[1].Links = []api.LinkFault{{Peer: "c", LossPercent: 4}}
-		}, `1 link-loses-frames link 0: .* on c: 9% .*`},
+		}, []gist{busy("link-loses-frames", "link 0")}, `.* on c: 9% .*`},
 		{"a small MTU", func(_ *Facts, r []api.NodeReport) { r[0].Links = []api.LinkFault{{Peer: "b", MTU: 9000}} },
-			`1 link-mtu link 0: .* between a and b: .* 9000 bytes .*`},
+			[]gist{busy("link-mtu", "link 0")}, `.* between a and b: .* 9000 bytes .*`},
 		{"the whole network", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links = dead(true, "b", "c"), dead(true, "c")
 		},
-			`2 link-down .* between a and b, a and c, b and c,.*`},
+			[]gist{bad("link-down", "link 1")}, `.* between a and b, a and c, b and c,.*`},
 	} {
 		f := Facts{
 			Status:  &api.Status{},
@@ -74,12 +94,13 @@ func TestReports(t *testing.T) {
 		tc.change(&f, f.Reports)
 		var p Page
 		p.judgeReports(f)
-		var lines []string
-		for _, x := range p.Problems {
-			lines = append(lines, fmt.Sprintf("%d %s %s: %s", x.Level, x.Kind, x.Object, x.Text))
+		if diff := cmp.Diff(tc.want, gistsOf(p.Problems)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
 		}
-		if got := strings.Join(lines, "\n"); !regexp.MustCompile("^" + tc.want + "$").MatchString(got) {
-			t.Errorf("%s:\n got %s\nwant %s", tc.name, got, tc.want)
+		for _, x := range p.Problems {
+			if !regexp.MustCompile("^" + tc.text + "$").MatchString(x.Text) {
+				t.Errorf("%s:\n got %s\nwant %s", tc.name, x.Text, tc.text)
+			}
 		}
 	}
 }

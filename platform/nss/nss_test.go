@@ -3,7 +3,6 @@ package nss_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"io/fs"
 	"slices"
@@ -60,53 +59,67 @@ func (m *machine) write(name, text string) {
 }
 
 // want looks a user up, and demands a result and the number of programs that this has started.
-func (m *machine) want(key string, keep nss.Keep, want string, programs int) {
+func (m *machine) want(key string, keep nss.Keep, want answer, programs int) {
 	m.t.Helper()
 	before := len(m.Runner.Started())
 	u, err := nss.FindUser(m.t.Context(), m.Env.Env, key, keep)
-	got := fmt.Sprintf("%s %d:%d", u.Name, u.UID, u.GID)
+	got := answer{Name: u.Name, UID: u.UID, GID: u.GID}
 	if errors.Is(err, nss.ErrNotFound) {
-		got = "absent"
+		got = absent
 	} else if platform.Unknown(err) {
-		got = "unknown"
+		got = unknown
 	}
-	if started := len(m.Runner.Started()) - before; got != want || started != programs {
-		m.t.Errorf("%s: %s (%v) after %d programs; want %s after %d", key, got, err, started, want, programs)
+	if diff := cmp.Diff(want, got); diff != "" {
+		m.t.Errorf("%s, with the error %v (-want +got):\n%s", key, err, diff)
+	}
+	if started := len(m.Runner.Started()) - before; started != programs {
+		m.t.Errorf("%s: %d programs were started, want %d", key, started, programs)
 	}
 }
 
-const db = "db 20026:20027"
+// answer is the result of a lookup: a user, or why there is none.
+type answer struct {
+	Name            string
+	UID, GID        int
+	Absent, Unknown bool
+}
+
+var (
+	db      = answer{Name: "db", UID: 20026, GID: 20027}
+	absent  = answer{Absent: true}
+	unknown = answer{Unknown: true}
+)
 
 func TestFindUser_InTheFiles(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "files [SUCCESS=return] sss")
 	m.result = hangs
-	m.want("shop", nss.Fresh, "shop 301:302", 0)
-	m.want("301", nss.Fresh, "shop 301:302", 0)
-	m.want("", nss.Fresh, "absent", 0)
-	m.want("broken", nss.Fresh, "absent", 0) // It is not root.
-	m.want("+", nss.Fresh, "unknown", 1)
+	m.want("shop", nss.Fresh, answer{Name: "shop", UID: 301, GID: 302}, 0)
+	m.want("301", nss.Fresh, answer{Name: "shop", UID: 301, GID: 302}, 0)
+	m.want("", nss.Fresh, absent, 0)
+	m.want("broken", nss.Fresh, absent, 0) // It is not root.
+	m.want("+", nss.Fresh, unknown, 1)
 }
 
 func TestFindUser_TheDirectoryComesFirst(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "sss files")
 	m.line = "shop:x:7:8::/:\n"
-	m.want("shop", nss.Fresh, "shop 7:8", 1)
-	m.want("root", nss.Fresh, "root 0:0", 0)
+	m.want("shop", nss.Fresh, answer{Name: "shop", UID: 7, GID: 8}, 1)
+	m.want("root", nss.Fresh, answer{Name: "root", UID: 0, GID: 0}, 0)
 	m.result = hangs
-	m.want("shop", nss.Fresh, "shop 301:302", 1)
+	m.want("shop", nss.Fresh, answer{Name: "shop", UID: 301, GID: 302}, 1)
 }
 
 func TestFindUser_IsQuietAtRest(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		result platform.Result
-		want   string
+		want   answer
 		lasts  time.Duration
 	}{
-		"found": {platform.Result{}, db, nss.Recent.Answer}, "absent": {denies, "absent", nss.Recent.Absence},
-		"hangs": {hangs, "unknown", time.Minute}, "fails": {platform.Result{ExitCode: 1}, "unknown", time.Minute},
+		"found": {platform.Result{}, db, nss.Recent.Answer}, "absent": {denies, absent, nss.Recent.Absence},
+		"hangs": {hangs, unknown, time.Minute}, "fails": {platform.Result{ExitCode: 1}, unknown, time.Minute},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -131,11 +144,11 @@ func TestFindUser_ARunningServerNeedsNoDirectory(t *testing.T) {
 	for _, result := range []platform.Result{hangs, denies} { // A stopped sssd denies all its users.
 		m.result = result
 		m.Clock.Advance(24 * time.Hour)
-		m.want("db", nss.Fresh, "unknown", 1)
+		m.want("db", nss.Fresh, unknown, 1)
 		m.want("db", nss.AsStarted, db, 0)
 	}
 	m.Clock.Advance(time.Hour)
-	m.want("db", nss.Fresh, "absent", 1)
+	m.want("db", nss.Fresh, absent, 1)
 	m.want("db", nss.AsStarted, db, 0)
 	if text, err := m.FS.ReadFile(nss.Dir + "/passwd:db"); err != nil || strings.Contains(string(text), "hash") {
 		t.Errorf("safety rule: everybody can read %s (%v)", text, err)
@@ -146,9 +159,9 @@ func TestFindUser_WithoutGetent(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, "files")
 	m.Runner.Programs["getent"] = platformtest.Program{Err: fs.ErrNotExist}
-	m.want("db", nss.Fresh, "absent", 1)
+	m.want("db", nss.Fresh, absent, 1)
 	m.Runner.Programs["getent"] = platformtest.Program{Err: fs.ErrPermission}
-	m.want("db", nss.Fresh, "unknown", 1)
+	m.want("db", nss.Fresh, unknown, 1)
 }
 
 // busyFS has no descriptor left for one file.
@@ -170,7 +183,7 @@ func TestFindUser_AShortageIsNoAbsence(t *testing.T) {
 		m := newMachine(t, "files sss")
 		m.want("db", nss.Fresh, db, 1)
 		m.result, m.FS = denies, busyFS{m.FS, file}
-		m.want(key, nss.AsStarted, "unknown", 0)
+		m.want(key, nss.AsStarted, unknown, 0)
 	}
 }
 
@@ -194,7 +207,7 @@ func TestFindUser_EachOutageHasItsOwnHour(t *testing.T) {
 		m.result = platform.Result{}
 		m.want("db", nss.Fresh, db, 1)
 		m.result = denies
-		m.want("db", nss.Fresh, "unknown", 1)
+		m.want("db", nss.Fresh, unknown, 1)
 		m.Clock.Advance(2 * time.Hour)
 	}
 }
@@ -204,7 +217,7 @@ func TestFindUser_TheClockIsSetBack(t *testing.T) {
 	m := newMachine(t, "files sss")
 	m.Clock.Advance(time.Hour)
 	m.result = denies
-	m.want("db", nss.Recent, "absent", 1)
+	m.want("db", nss.Recent, absent, 1)
 	m.result, m.Env.Env.Clock = platform.Result{}, platformtest.NewClock()
 	m.want("db", nss.Recent, db, 1)
 }

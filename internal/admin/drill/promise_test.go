@@ -2,9 +2,12 @@ package drill
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
@@ -29,25 +32,46 @@ func lossOfN2(need whatif.Need, canHold bool) (*siteLoss, *api.Status, []string)
 
 func TestSiteLoss_Outcome(t *testing.T) {
 	t.Parallel()
-	for want, change := range map[string]func(*api.Status, *api.FenceOp){
-		"<nil> <nil> <nil>":        func(*api.Status, *api.FenceOp) {},
-		"web has not left n2":      func(st *api.Status, _ *api.FenceOp) { st.Services[0].OwnerName = "n2" },
-		"<nil> web is stopped":     func(st *api.Status, _ *api.FenceOp) { st.Services[0].State = api.ServiceStopped },
-		"failed web is failed":     func(st *api.Status, _ *api.FenceOp) { st.Services[0].State = api.ServiceFailed },
-		"db was interrupted":       func(st *api.Status, _ *api.FenceOp) { st.Services[1].Transition = time.Now() },
-		"n1 has left":              func(st *api.Status, _ *api.FenceOp) { st.Nodes[0].Online = false },
-		"no quorum":                func(st *api.Status, _ *api.FenceOp) { st.Quorate = false },
-		"n2 is not proven off":     func(_ *api.Status, op *api.FenceOp) { op.OK = false },
-		"not proven off by second": func(_ *api.Status, op *api.FenceOp) { op.Agent = "first" },
-		"shows nothing":            func(_ *api.Status, op *api.FenceOp) { op.How = api.HowOverride },
+	// verdicts has a regular expression for the error of each question. An empty one matches anything.
+	type verdicts struct{ Broken, Pending, Fenced string }
+	const none = "^<nil>$"
+	// match returns the pattern if the error matches it, and otherwise the error's text.
+	match := func(pattern string, err error) string {
+		if text := fmt.Sprint(err); !regexp.MustCompile(pattern).MatchString(text) {
+			return text
+		}
+		return pattern
+	}
+	for want, change := range map[verdicts]func(*api.Status, *api.FenceOp){
+		{Broken: none, Pending: none, Fenced: none}: func(*api.Status, *api.FenceOp) {},
+		{Broken: none, Pending: "^web is stopped"}: func(st *api.Status, _ *api.FenceOp) {
+			st.Services[0].State = api.ServiceStopped
+		},
+		{Broken: "failed$", Pending: "^web is failed"}: func(st *api.Status, _ *api.FenceOp) {
+			st.Services[0].State = api.ServiceFailed
+		},
+		{Broken: "db was interrupted"}: func(st *api.Status, _ *api.FenceOp) {
+			st.Services[1].Transition = time.Now()
+		},
+		{Broken: "n1 has left"}:              func(st *api.Status, _ *api.FenceOp) { st.Nodes[0].Online = false },
+		{Pending: "web has not left n2"}:     func(st *api.Status, _ *api.FenceOp) { st.Services[0].OwnerName = "n2" },
+		{Pending: "no quorum"}:               func(st *api.Status, _ *api.FenceOp) { st.Quorate = false },
+		{Fenced: "n2 is not proven off"}:     func(_ *api.Status, op *api.FenceOp) { op.OK = false },
+		{Fenced: "not proven off by second"}: func(_ *api.Status, op *api.FenceOp) { op.Agent = "first" },
+		{Fenced: "shows nothing"}:            func(_ *api.Status, op *api.FenceOp) { op.How = api.HowOverride },
 	} {
 		s, st, _ := lossOfN2(whatif.NeedsQuorumDisk, true)
 		st.Services[0].OwnerName = "n1"
 		op := api.FenceOp{Name: "n2", OK: true, How: api.HowAgent, Agent: "second"}
 		change(st, &op)
 		_, err := s.fenced([]api.FenceOp{op})
-		if got := fmt.Sprint(s.broken(st), s.pending(st), err); !strings.Contains(got, want) {
-			t.Errorf("got %q, want %q", got, want)
+		got := verdicts{
+			Broken:  match(want.Broken, s.broken(st)),
+			Pending: match(want.Pending, s.pending(st)),
+			Fenced:  match(want.Fenced, err),
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("(-want +got):\n%s", diff)
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
@@ -14,20 +16,29 @@ import (
 // reports arrive.
 func TestBoard_OldReports(t *testing.T) {
 	t.Parallel()
+	type problem struct {
+		Level  api.Level
+		Kind   api.ProblemKind
+		Object string
+	}
 	for name, tc := range map[string]struct {
 		rounds string
 		after  time.Duration
-		want   string
+		want   []problem
 	}{
-		"all repeat their reports":        {"ab ab ab ab ab ab", RepeatPause, ""},
-		"a late report is not old":        {"ab a", answerLimit - 1, ""},
-		"another node falls silent":       {"ab a", answerLimit, "1 daemon-hangs b"},
-		"that lasts":                      {"ab a a", lastingAfter - 2*RepeatPause, "2 daemon-hangs b"},
-		"it comes back":                   {"ab a a a a ab", answerLimit, ""},
-		"the ring stands still":           {"ab -", answerLimit, "1 ring-stalled a"},
-		"also if this node was the last":  {"ba -", answerLimit, "1 ring-stalled a"},
-		"after that, this node is first":  {"ab - - - - a", answerLimit - 1, ""},
-		"many own reports come at a time": {"ab - aaaaaa", 0, ""},
+		"all repeat their reports": {"ab ab ab ab ab ab", RepeatPause, nil},
+		"a late report is not old": {"ab a", answerLimit - 1, nil},
+		"another node falls silent": {"ab a", answerLimit,
+			[]problem{{Level: api.LevelBusy, Kind: "daemon-hangs", Object: "b"}}},
+		"that lasts": {"ab a a", lastingAfter - 2*RepeatPause,
+			[]problem{{Level: api.LevelBad, Kind: "daemon-hangs", Object: "b"}}},
+		"it comes back": {"ab a a a a ab", answerLimit, nil},
+		"the ring stands still": {"ab -", answerLimit,
+			[]problem{{Level: api.LevelBusy, Kind: "ring-stalled", Object: "a"}}},
+		"also if this node was the last": {"ba -", answerLimit,
+			[]problem{{Level: api.LevelBusy, Kind: "ring-stalled", Object: "a"}}},
+		"after that, this node is first":  {"ab - - - - a", answerLimit - 1, nil},
+		"many own reports come at a time": {"ab - aaaaaa", 0, nil},
 	} {
 		b, now := Board{Node: 1}, time.Unix(1000, 0)
 		for round := range strings.FieldsSeq(tc.rounds) {
@@ -38,14 +49,14 @@ func TestBoard_OldReports(t *testing.T) {
 				b.Step(now, cluster.Message{From: from, Payload: fmt.Appendf(nil, `{"node":"%c"}`, node)})
 			}
 		}
-		got := ""
+		var got []problem
 		for _, r := range b.Reports(now.Add(tc.after)) {
 			for _, x := range r.Problems {
-				got += fmt.Sprintf("%d %s %s", x.Level, x.Kind, x.Object)
+				got = append(got, problem{Level: x.Level, Kind: x.Kind, Object: x.Object})
 			}
 		}
-		if got != tc.want {
-			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
 }

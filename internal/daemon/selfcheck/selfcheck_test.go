@@ -146,23 +146,29 @@ func TestBoard(t *testing.T) {
 	says := func(m cluster.Member, text string) cluster.Event {
 		return cluster.Message{From: m, Payload: []byte(text)}
 	}
+	type report struct {
+		ID   cluster.NodeID
+		Node string
+	}
+	ofA, ofB := report{ID: 1, Node: "a"}, report{ID: 2, Node: "b"}
 	for i, step := range []struct {
 		ev   cluster.Event
 		send bool
-		want string
+		want []report
 	}{
-		{cluster.View{Members: []cluster.Member{one, two}, Joined: []cluster.Change{{Member: two}}}, true, ""},
-		{says(two, `{"id":7,"node":"b","later":true}`), false, "2b"},
-		{says(one, `{"node":"a"}`), false, "1a2b"},
-		{says(one, `{`), false, "2b"},
-		{says(one, `{"node":"`+strings.Repeat("a", maxReport)+`"}`), false, "2b"},
-		{says(one, `{"node":"a"}`), false, "1a2b"},
-		{cluster.View{Members: []cluster.Member{one}}, false, "1a"},
-		{cluster.Lost{}, false, ""},
+		{cluster.View{Members: []cluster.Member{one, two}, Joined: []cluster.Change{{Member: two}}}, true, nil},
+		{says(two, `{"id":7,"node":"b","later":true}`), false, []report{ofB}},
+		{says(one, `{"node":"a"}`), false, []report{ofA, ofB}},
+		{says(one, `{`), false, []report{ofB}},
+		{says(one, `{"node":"`+strings.Repeat("a", maxReport)+`"}`), false, []report{ofB}},
+		{says(one, `{"node":"a"}`), false, []report{ofA, ofB}},
+		{cluster.View{Members: []cluster.Member{one}}, false, []report{ofA}},
+		{cluster.Lost{}, false, nil},
 	} {
-		send, got := b.Step(now, step.ev) != nil, ""
+		send := b.Step(now, step.ev) != nil
+		var got []report
 		for _, r := range b.Reports(now) {
-			got += fmt.Sprint(r.ID, r.Node)
+			got = append(got, report{ID: r.ID, Node: r.Node})
 		}
 		if diff := cmp.Diff([]any{step.send, step.want}, []any{send, got}); diff != "" {
 			t.Errorf("step %d (-want +got)\n%s", i, diff)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -19,35 +20,36 @@ func TestData_AfterABoot(t *testing.T) {
 	noRecord := func(d database) { noPosition(d); d.st.Pairs.mergePair(d.pair().Next(d.now, "", "")) }
 	remote := func(d database) { d.alone(); d.role().Remote = []string{"c"} }
 	for _, tc := range []struct {
-		name            string
-		record          func(database)
-		a, b, c         string
-		wait            api.Obstacle
-		waitOn, allowed string // allowed are the nodes that a person may promote without accepting a loss
+		name    string
+		record  func(database)
+		a, b, c string
+		wait    api.Obstacle
+		waitOn  string
+		allowed names // allowed are the nodes that a person may promote without accepting a loss
 	}{
-		{"all agree", nil, atRecord, atRecord, atOld, "", "", "ab"},
-		{"one has not answered", nil, atRecord, atRecord, "-", api.WaitForAgent, "c", ""},
-		{"a third instance is unreadable", nil, atRecord, atRecord, "?", "", "", ""},
-		{"the primary is unreadable", nil, "?", atRecord, atRecord, api.WaitForPromotable, "a", ""},
-		{"the standby is unreadable", nil, atRecord, "?", atRecord, api.WaitForPromotable, "b", ""},
-		{"the primary has old data", nil, atOld, atRecord, atOld, api.WaitForDecision, "a", "b"},
-		{"all have old data", alone, atOld, atOld, atOld, api.WaitForDecision, "a", ""},
-		{"a primary that was alone has old data", alone, atOld, atRecord, atOld, api.WaitForDecision, "a", ""},
-		{"the primary has no data", nil, atNothing, atRecord, atRecord, api.WaitForDecision, "a", "bc"},
-		{"the primary has another database", nil, atForeign, atRecord, atOld, api.WaitForDecision, "a", "b"},
-		{"the standby has old data", nil, atRecord, atOld, atOld, api.WaitForDecision, "a", ""},
-		{"the standby was promoted", nil, atNew, atChild, atNew, api.WaitForDecision, "a", "b"},
-		{"a third instance is ahead", nil, atRecord, atRecord, atNew, api.WaitForDecision, "a", "c"},
-		{"a third instance has another database", nil, atRecord, atRecord, atForeign, "", "", "ab"},
-		{"an instance is ahead on an abandoned timeline", abandoned, atRecord, atNew, atOld, "", "", "ab"},
-		{"the data are newer than the record", alone, atChild, atNew, "?", api.WaitForPromotable, "c", ""},
-		{"a remote instance need not be seen", remote, atChild, atNew, "?", "", "", "a"},
+		{"all agree", nil, atRecord, atRecord, atOld, "", "", names{"a", "b"}},
+		{"one has not answered", nil, atRecord, atRecord, "-", api.WaitForAgent, "c", nil},
+		{"a third instance is unreadable", nil, atRecord, atRecord, "?", "", "", nil},
+		{"the primary is unreadable", nil, "?", atRecord, atRecord, api.WaitForPromotable, "a", nil},
+		{"the standby is unreadable", nil, atRecord, "?", atRecord, api.WaitForPromotable, "b", nil},
+		{"the primary has old data", nil, atOld, atRecord, atOld, api.WaitForDecision, "a", names{"b"}},
+		{"all have old data", alone, atOld, atOld, atOld, api.WaitForDecision, "a", nil},
+		{"a primary that was alone has old data", alone, atOld, atRecord, atOld, api.WaitForDecision, "a", nil},
+		{"the primary has no data", nil, atNothing, atRecord, atRecord, api.WaitForDecision, "a", names{"b", "c"}},
+		{"the primary has another database", nil, atForeign, atRecord, atOld, api.WaitForDecision, "a", names{"b"}},
+		{"the standby has old data", nil, atRecord, atOld, atOld, api.WaitForDecision, "a", nil},
+		{"the standby was promoted", nil, atNew, atChild, atNew, api.WaitForDecision, "a", names{"b"}},
+		{"a third instance is ahead", nil, atRecord, atRecord, atNew, api.WaitForDecision, "a", names{"c"}},
+		{"a third instance has another database", nil, atRecord, atRecord, atForeign, "", "", names{"a", "b"}},
+		{"an instance is ahead on an abandoned timeline", abandoned, atRecord, atNew, atOld, "", "", names{"a", "b"}},
+		{"the data are newer than the record", alone, atChild, atNew, "?", api.WaitForPromotable, "c", nil},
+		{"a remote instance need not be seen", remote, atChild, atNew, "?", "", "", names{"a"}},
 		{"no position and no data", func(d database) { alone(d); noPosition(d) }, atNothing, atNothing, atNothing,
-			api.WaitForDecision, "a", ""},
-		{"no position and an empty standby", noPosition, atNew, atNothing, atNew, api.WaitForDecision, "a", ""},
-		{"no record", noRecord, atNothing, atNew, atForeign, api.WaitForPromotable, "", "bc"},
-		{"no record, and one has not answered", noRecord, atNew, atNew, "-", api.WaitForPromotable, "", ""},
-		{"no record, and one is unreadable", noRecord, atNew, atOld, "?", api.WaitForPromotable, "", "a"},
+			api.WaitForDecision, "a", nil},
+		{"no position and an empty standby", noPosition, atNew, atNothing, atNew, api.WaitForDecision, "a", nil},
+		{"no record", noRecord, atNothing, atNew, atForeign, api.WaitForPromotable, "", names{"b", "c"}},
+		{"no record, and one has not answered", noRecord, atNew, atNew, "-", api.WaitForPromotable, "", nil},
+		{"no record, and one is unreadable", noRecord, atNew, atOld, "?", api.WaitForPromotable, "", names{"a"}},
 	} {
 		d := newDatabase(t)
 		if tc.record != nil {
@@ -58,12 +60,15 @@ func TestData_AfterABoot(t *testing.T) {
 		d.rejoin(nodeB)
 		d.hold(tc.a, tc.b, tc.c)
 		var w api.Wait
-		if d.eligible() != "a" {
+		if !slices.Equal(d.eligible(), names{"a"}) {
 			w = d.st.Promotion.waitForPromotable(d.r)
 		}
 		allowed := d.where(func(n *Node) bool { return d.st.Pairs.hasCompleteData(d.r, n.Name) })
-		if w.For != tc.wait || w.On != tc.waitOn || allowed != tc.allowed || w.For != "" && d.eligible() != "" {
-			t.Errorf("%s: %q are eligible, %q complete, and it waits for %+v", tc.name, d.eligible(), allowed, w)
+		if diff := diffFields(tc.allowed, allowed); diff != "" {
+			t.Errorf("%s: the nodes with complete data (-want +got):\n%s", tc.name, diff)
+		}
+		if w.For != tc.wait || w.On != tc.waitOn || w.For != "" && len(d.eligible()) > 0 {
+			t.Errorf("%s: %q are eligible, and it waits for %+v", tc.name, d.eligible(), w)
 		}
 		unreadable := map[string]string{"a": tc.a, "b": tc.b, "c": tc.c}[w.On] == "?"
 		if strings.Contains(w.Text, "cannot read its data") != unreadable {
@@ -85,23 +90,24 @@ func TestData_Primary(t *testing.T) {
 		d.done(d.r, false)
 		d.done(d.r, true)
 	}
+	type known struct{ ownAfterStart, otherAfterStart, otherAfterSuccess bool }
 	playCases(t, []databaseCase{
-		{"an instance that has kept running waits for nobody", "ab",
+		{"an instance that has kept running waits for nobody", names{"a", "b"},
 			func(d database) any { return d.stop().eligible() }},
-		{"but not against one that is ahead", "b", func(d database) any {
+		{"but not against one that is ahead", names{"b"}, func(d database) any {
 			d.stop().hold(atRecord, "-", atNew)
 			return d.eligible()
 		}},
-		{"after its restart it must be read", "b", func(d database) any {
+		{"after its restart it must be read", names{"b"}, func(d database) any {
 			d.stop().restartInstance(nodeA)
 			return d.eligible()
 		}},
-		{"a standby need not confirm a pair that this state has seen", "ab", func(d database) any {
+		{"a standby need not confirm a pair that this state has seen", names{"a", "b"}, func(d database) any {
 			d.stop().restartInstance(nodeA)
 			d.hold(atRecord, "?", "?")
 			return d.eligible()
 		}},
-		{"the restart of another instance does not matter", "ab", func(d database) any {
+		{"the restart of another instance does not matter", names{"a", "b"}, func(d database) any {
 			d.stop().restartInstance(nodeC)
 			d.rejoin(nodeC)
 			return d.eligible()
@@ -117,11 +123,11 @@ func TestData_Primary(t *testing.T) {
 			d.st.Node(nodeC).Member = false
 			return d.st.Pairs.positionOn(d.r, "c")
 		}},
-		{"a primary that joins with the service stays confirmed", "ab", func(d database) any {
+		{"a primary that joins with the service stays confirmed", names{"a", "b"}, func(d database) any {
 			d.rejoin(nodeA)
 			return d.stop().eligible()
 		}},
-		{"while another node has the service, it may be the primary", "b", func(d database) any {
+		{"while another node has the service, it may be the primary", names{"b"}, func(d database) any {
 			lend(d)
 			return d.eligible()
 		}},
@@ -146,7 +152,7 @@ func TestData_Primary(t *testing.T) {
 			d.r.BeginStart(d.st.event(), d.st.Node(nodeC).Process())
 			return d.r.Confirmed
 		}},
-		{"a node that has made the pair knows that it is the newest", "b", func(d database) any {
+		{"a node that has made the pair knows that it is the newest", names{"b"}, func(d database) any {
 			lend(d)
 			d.from(nodeB, PairMsg{Op: PairSaved, Pair: d.pair().Next(d.now, "b", "")})
 			return d.eligible()
@@ -182,16 +188,18 @@ func TestData_Primary(t *testing.T) {
 			d.from(nodeC, RequestMsg{ID: 1, Request: Disable{Service: d.instance(nodeC).Name}})
 			return d.r.Summary()
 		}},
-		{"a start ends what its node has said, and its success what all have", "<nil> true <nil>",
+		{"a start ends what its node has said, and its success what all have", known{otherAfterStart: true},
 			func(d database) any {
 				d.alone()
 				d.stop().hold(atRecord, atRecord, atRecord)
 				d.from(nodeC, RequestMsg{ID: 1, Request: Enable{Service: d.r.Name}})
 				d.done(d.r, false)
-				own, other := d.st.Pairs.positionOn(d.r, "a"), d.st.Pairs.positionOn(d.r, "b") != nil
+				has := func(node string) bool { return d.st.Pairs.positionOn(d.r, node) != nil }
+				got := known{ownAfterStart: has("a"), otherAfterStart: has("b")}
 				d.done(d.r, true)
 				d.ask("enable", d.r)
-				return fmt.Sprint(own, " ", other, " ", d.st.Pairs.positionOn(d.r, "b"))
+				got.otherAfterSuccess = has("b")
+				return got
 			}},
 		{"a text without a position", "disagree: the cluster recorded a as the last primary; a holds no data",
 			func(d database) any {
@@ -241,7 +249,14 @@ func TestData_Holding(t *testing.T) {
 func TestData_Record(t *testing.T) {
 	t.Parallel()
 	stamp := func(d database) int64 { return d.st.Settings.Get(SettingPosition, pg).MadeAt }
-	reach := func(d database) any { return fmt.Sprint(d.st.PositionToReach(d.r)) }
+	type goal struct {
+		position   string
+		switchover bool
+	}
+	reach := func(d database) any {
+		p, switchover := d.st.PositionToReach(d.r)
+		return goal{position: p.String(), switchover: switchover}
+	}
 	switchover := func(end string) func(database) any {
 		return func(d database) any {
 			d.from(nodeC, RequestMsg{ID: 1, Request: Relocate{Service: d.r.Name, Node: nodeB}})
@@ -256,44 +271,67 @@ func TestData_Record(t *testing.T) {
 			return d.st.Pairs.RollbackTo(d.r, d.pair(), positionOf(own))
 		}
 	}
-	const last = "0/C8 on timeline 2 false"
+	last := goal{position: "0/C8 on timeline 2"}
+	type saves struct{ ofSame, ofNone int64 }
+	type remembered struct {
+		count  int
+		oldest resource.Timeline
+	}
+	type loss struct {
+		abandoned []resource.Timeline
+		lastKnown string
+		eligible  names
+	}
+	type kept struct {
+		pair, lastKnown string
+		on              bool
+		counter         int64
+	}
 	playCases(t, []databaseCase{
-		{"the same position is not saved again, and none always is", "0 2", func(d database) any {
-			before := stamp(d)
-			d.observe(nil, "b", "c")
-			same := stamp(d) - before
-			d.st.Pairs.setLastKnown(pg, resource.Position{})
-			d.st.Pairs.setLastKnown(pg, resource.Position{})
-			return fmt.Sprint(same, stamp(d)-before)
-		}},
+		{"the same position is not saved again, and none always is", saves{ofSame: 0, ofNone: 2},
+			func(d database) any {
+				before := stamp(d)
+				d.observe(nil, "b", "c")
+				same := stamp(d) - before
+				d.st.Pairs.setLastKnown(pg, resource.Position{})
+				d.st.Pairs.setLastKnown(pg, resource.Position{})
+				return saves{ofSame: same, ofNone: stamp(d) - before}
+			}},
 		{"an observation without one changes nothing", "0/C8 on timeline 2", func(d database) any {
 			d.from(nodeA, PairMsg{Op: PairObserve, Pair: d.pair()})
 			return d.st.Settings.LastKnown(pg)
 		}},
-		{"a timeline is abandoned once", "[{2 100}]", func(database) any {
+		{"a timeline is abandoned once", []resource.Timeline{{ID: 2, Begin: 100}}, func(database) any {
 			return Pair{}.Abandon(positionOf(atNew), resource.Position{}, positionOf(atOld)).Abandoned()
 		}},
-		{"the oldest ones are forgotten", "16 {2 0}", func(database) any {
+		{"the oldest ones are forgotten", remembered{count: 16, oldest: resource.Timeline{ID: 2}}, func(database) any {
 			var p Pair
 			for id := range maxAbandoned + 1 {
 				p = p.Abandon(positionOf(fmt.Sprint("7 1 ", id+1, ":0")))
 			}
-			return fmt.Sprint(len(p.Abandoned()), p.Abandoned()[0])
+			return remembered{count: len(p.Abandoned()), oldest: p.Abandoned()[0]}
 		}},
-		{"a loss abandons all that is known", "[{3 250} {1 0} {2 100}] no data b", func(d database) any {
+		{"a loss abandons all that is known", loss{
+			abandoned: []resource.Timeline{{ID: 3, Begin: 250}, {ID: 1}, {ID: 2, Begin: 100}},
+			lastKnown: "no data", eligible: names{"b"},
+		}, func(d database) any {
 			d.stop().hold("-", "7 50 1:0", atChild)
 			d.from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC + 1}})
 			d.restartInstance(nodeB)
 			d.hold("-", "7 50 1:0")
 			d.from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeB, AcceptLoss: true}})
-			return fmt.Sprint(d.pair().Abandoned(), d.st.Settings.LastKnown(pg), " ", d.eligible())
+			return loss{
+				abandoned: d.pair().Abandoned(), lastKnown: d.st.Settings.LastKnown(pg).String(),
+				eligible: d.eligible(),
+			}
 		}},
-		{"a person's word holds against an old answer", "c", func(d database) any {
+		{"a person's word holds against an old answer", names{"c"}, func(d database) any {
 			d.stop().hold("-", "-", atNothing)
 			d.from(nodeC, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: nodeC, AcceptLoss: true}})
 			return d.eligible()
 		}},
-		{"a switchover reaches the old primary's end", "0/FA on timeline 2 true", switchover(atNew)},
+		{"a switchover reaches the old primary's end", goal{position: "0/FA on timeline 2", switchover: true},
+			switchover(atNew)},
 		{"or the record, if that is unreadable", last, switchover("?")},
 		{"or is behind it", last, switchover(atOld)},
 		{"or cannot take the service back", last, func(d database) any {
@@ -318,15 +356,17 @@ func TestData_Record(t *testing.T) {
 			d.from(nodeA, ConfigMsg{p})
 			return d.pair().Setting().Value
 		}},
-		{"a service added again has none", `pair "", on false, known: no data, counter 0`, func(d database) any {
+		{"a service added again has none", kept{lastKnown: "no data"}, func(d database) any {
 			old := d.st.Settings
 			d.st = New(Version)
 			d.st.Settings = old
 			d.st.setPolicy(databasePolicy(ServicePolicy{Name: "service:web"}))
 			d.st.Pairs.forgetData()
 			c := d.st.Settings.Get(SettingPair, pg)
-			return fmt.Sprintf("pair %q, on %t, known: %v, counter %d", c.Value, c.On, d.st.Settings.LastKnown(pg),
-				d.st.Settings.Pair("").Counter)
+			return kept{
+				pair: c.Value, on: c.On, lastKnown: d.st.Settings.LastKnown(pg).String(),
+				counter: d.st.Settings.Pair("").Counter,
+			}
 		}},
 	})
 }

@@ -152,16 +152,16 @@ func (d database) hold(positions ...string) {
 }
 
 // where returns the names of the nodes for which something is true.
-func (d database) where(is func(*Node) bool) (names string) {
+func (d database) where(is func(*Node) bool) (all names) {
 	for _, n := range d.st.Nodes {
 		if is(n) {
-			names += n.Name
+			all = append(all, n.Name)
 		}
 	}
-	return names
+	return all
 }
 
-func (d database) eligible() string {
+func (d database) eligible() names {
 	return d.where(func(n *Node) bool { return d.st.Promotion.Promotable(d.r, n.ID) })
 }
 
@@ -177,13 +177,14 @@ func playCases(t *testing.T, all []databaseCase, more ...ServicePolicy) {
 	for _, tc := range all {
 		d := newDatabase(t, more...)
 		got := tc.play(d)
-		matches := got == tc.want
 		if text, isText := tc.want.(string); isText {
 			printed := fmt.Sprint(got)
-			matches = printed == text || len(text) > 12 && strings.Contains(printed, text)
-		}
-		if !matches {
-			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
+			matches := printed == text || len(text) > 12 && strings.Contains(printed, text)
+			if !matches {
+				t.Errorf("%s: got %s, want %s", tc.name, printed, text)
+			}
+		} else if diff := diffFields(tc.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
 		}
 		restored, err := Restore(d.st.Snapshot(), Version)
 		if err != nil || restored.Checksum() != d.st.Checksum() {

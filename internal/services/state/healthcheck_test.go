@@ -94,15 +94,20 @@ func TestHealthCheck_WhoIsAffected(t *testing.T) {
 }
 
 func TestHealthCheck_Shown(t *testing.T) {
-	checkAnswers(t, func(w *world) any {
+	type shown struct {
+		state      api.HealthState
+		since      int64
+		recovering bool
+	}
+	checkFields(t, func(w *world) shown {
 		h := w.st.HealthChecks.Of(w.web)
-		return fmt.Sprintf("%s/%d/%v", h.State, max(h.Since.Unix(), 0), h.Recovering)
-	}, []rule{
-		{"ports", story(later(5), listens), "passing/1005/false"},
-		{"that are ignored", story(listens, func(w *world) { w.pol().Health.IgnoreSockets = true }), "/0/false"},
-		{"a recovery", story(hasCheck, isUnhealthy), "pending/1000/true"},
-		{"a frozen service has none", story(isUnhealthy, isFrozen), "/0/false"},
-		{"nor a stopped one", story(isUnhealthy, isStopped), "/0/false"},
+		return shown{state: h.State, since: max(h.Since.Unix(), 0), recovering: h.Recovering}
+	}, []ruleOf[shown]{
+		{"ports", story(later(5), listens), shown{state: api.HealthPassing, since: 1005}},
+		{"that are ignored", story(listens, func(w *world) { w.pol().Health.IgnoreSockets = true }), shown{}},
+		{"a recovery", story(hasCheck, isUnhealthy), shown{state: api.HealthPending, since: 1000, recovering: true}},
+		{"a frozen service has none", story(isUnhealthy, isFrozen), shown{}},
+		{"nor a stopped one", story(isUnhealthy, isStopped), shown{}},
 	})
 }
 
@@ -115,13 +120,17 @@ func TestHealthCheck_StartTimeIsShown(t *testing.T) {
 // A restart for the check has helped. The service is told to be backing off only if a recovery will follow.
 func TestHealthCheck_BackOffIsShown(t *testing.T) {
 	helped := story(hasCheck, isSilent, ends(true, true), serves)
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprintf("status: %t, why: %t",
-			w.st.HealthChecks.Of(w.web).BackingOff, strings.Contains(w.said(), "to pass by itself"))
-	}, []rule{
-		{"it fails again", story(helped, isSilent), "status: true, why: true"},
-		{"after the back-off", story(helped, later(30), isSilent), "status: false, why: false"},
-		{"the check has no result", story(helped, isUnclear), "status: false, why: false"},
+	type shown struct {
+		inStatus, inWhy bool
+	}
+	checkFields(t, func(w *world) shown {
+		return shown{
+			inStatus: w.st.HealthChecks.Of(w.web).BackingOff, inWhy: strings.Contains(w.said(), "to pass by itself"),
+		}
+	}, []ruleOf[shown]{
+		{"it fails again", story(helped, isSilent), shown{inStatus: true, inWhy: true}},
+		{"after the back-off", story(helped, later(30), isSilent), shown{}},
+		{"the check has no result", story(helped, isUnclear), shown{}},
 	})
 }
 
@@ -275,17 +284,23 @@ func TestHealthCheck_NewChance(t *testing.T) {
 
 func TestHealthCheck_WhatAStartProves(t *testing.T) {
 	restart := story(suspectOn(1), asks("restart", 0), ends(true, true))
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint(w.web.Suspects, w.web.HealthCheck.StartSeconds, w.web.HealthCheck.Relearn)
-	}, []rule{
-		{"without a check", restart, "[] 0 true"},
-		{"with one", story(hasCheck, restart), "[1] 0 true"},
-		{"during a recovery", story(isUnhealthy, restart), "[1] 0 true"},
-		{"the ports tell how long it took", story(restart, later(7), listens), "[] 7 false"},
-		{"with known ports", story(listens, restart), "[1] 0 true"},
+	type learned struct {
+		suspects     nodeIDs
+		startSeconds uint32
+		relearn      bool
+	}
+	checkFields(t, func(w *world) learned {
+		h := w.web.HealthCheck
+		return learned{suspects: w.web.Suspects, startSeconds: h.StartSeconds, relearn: h.Relearn}
+	}, []ruleOf[learned]{
+		{"without a check", restart, learned{relearn: true}},
+		{"with one", story(hasCheck, restart), learned{suspects: nodeIDs{1}, relearn: true}},
+		{"during a recovery", story(isUnhealthy, restart), learned{suspects: nodeIDs{1}, relearn: true}},
+		{"the ports tell how long it took", story(restart, later(7), listens), learned{startSeconds: 7}},
+		{"with known ports", story(listens, restart), learned{suspects: nodeIDs{1}, relearn: true}},
 		{"that are ignored", story(listens, func(w *world) { w.pol().Health.IgnoreSockets = true }, restart),
-			"[] 0 true"},
-		{"in version 8", story(oldRelease, listens, restart), "[] 0 true"},
+			learned{relearn: true}},
+		{"in version 8", story(oldRelease, listens, restart), learned{relearn: true}},
 	})
 }
 
@@ -366,6 +381,11 @@ func TestHealthCheck_FollowsAHealthyInstance(t *testing.T) {
 
 func TestHealthCheck_Switchover(t *testing.T) {
 	t.Parallel()
+	type reaction struct {
+		target  cluster.NodeID
+		tried   nodeIDs
+		saysWhy bool
+	}
 	fails := func(id cluster.NodeID, change step) func(database) any {
 		return func(d database) any {
 			x := d.instance(id)
@@ -376,18 +396,22 @@ func TestHealthCheck_Switchover(t *testing.T) {
 			w := &world{d.planner, t, d.r}
 			change(w)
 			w.after(reviewEvery)
-			return fmt.Sprint(d.r.Target, x.HealthCheck.Recovery.Tried, strings.Contains(w.said(), "pg@b passes"))
+			return reaction{
+				target: d.r.Target, tried: x.HealthCheck.Recovery.Tried,
+				saysWhy: strings.Contains(w.said(), "pg@b passes"),
+			}
 		}
 	}
-	const stays = "0 [1] false"
+	stays := reaction{tried: nodeIDs{nodeA}}
 	playCases(t, []databaseCase{
-		{"the primary fails", "2 [1 2] true", fails(nodeA, story())},
+		{"the primary fails", reaction{target: nodeB, tried: nodeIDs{nodeA, nodeB}, saysWhy: true},
+			fails(nodeA, story())},
 		{"and cannot be demoted", "db starting on 1", func(d database) any {
 			fails(nodeA, story())(d)
 			d.done(d.r, false)
 			return d.r.Summary()
 		}},
-		{"a standby fails", "0 [3] false", fails(nodeC, story())},
+		{"a standby fails", reaction{tried: nodeIDs{nodeC}}, fails(nodeC, story())},
 		{"no other passes", stays, fails(nodeA, about("pg@b", func(w *world) { w.web.HealthState = "" }))},
 		{"the role is busy", stays, fails(nodeA, isBusy)},
 		{"or frozen", stays, fails(nodeA, isFrozen)},

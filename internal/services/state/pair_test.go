@@ -15,7 +15,7 @@ import (
 // TestPair_Right: only the messages of the right node, about the present pair, give or take the right of a standby.
 func TestPair_Right(t *testing.T) {
 	t.Parallel()
-	const unsynced, synced, resigned, asked = "0", "1", "2", "3"
+	const unsynced, synced, resigned, asked = record.Unsynced, record.Synced, record.Resigned, record.Revoked
 	after := func(do func(database)) func(database) any {
 		return func(d database) any { do(d); return d.st.Pairs.SyncState(d.r) }
 	}
@@ -32,6 +32,7 @@ func TestPair_Right(t *testing.T) {
 	appointsAfter := func(meanwhile func(database)) func(database) {
 		return func(d database) { m := d.appointment(nodeC); meanwhile(d); d.from(nodeA, m) }
 	}
+	type counters struct{ clockBehind, clockAhead int64 }
 	playCases(t, []databaseCase{
 		{"a revocation", asked, after(says(nodeA, PairRevoke, 0))},
 		{"of an old pair", synced, after(says(nodeA, PairRevoke, 1))},
@@ -74,11 +75,11 @@ func TestPair_Right(t *testing.T) {
 		})},
 		{"a flag of its instance changes", synced, after(func(d database) { d.ask("freeze", d.instance(nodeB)) })},
 		{"another instance restarts", synced, after(func(d database) { d.restartInstance(nodeC) })},
-		{"a standby that has become remote has no right", "a", func(d database) any {
+		{"a standby that has become remote has no right", names{"a"}, func(d database) any {
 			d.role().Remote = []string{"b"}
 			return d.eligible()
 		}},
-		{"a node without an instance has no life", "{0 0 0}", func(d database) any {
+		{"a node without an instance has no life", Incarnation{}, func(d database) any {
 			return d.st.Pairs.IncarnationOf("service:none", d.st.Node(nodeB))
 		}},
 		{"a saved pair appoints nobody", unsynced, after(func(d database) {
@@ -91,8 +92,11 @@ func TestPair_Right(t *testing.T) {
 			says(nodeA, PairAppoint, 0)(d)
 			return len(d.r.Followers)
 		}},
-		{"a counter grows whatever the clock says", "5001 6000", func(database) any {
-			return fmt.Sprint(Pair{Counter: 5000}.Next(1, "", "").Counter, Pair{}.Next(6000, "", "").Counter)
+		{"a counter grows whatever the clock says", counters{clockBehind: 5001, clockAhead: 6000}, func(database) any {
+			return counters{
+				clockBehind: Pair{Counter: 5000}.Next(1, "", "").Counter,
+				clockAhead:  Pair{}.Next(6000, "", "").Counter,
+			}
 		}},
 	})
 }
@@ -245,13 +249,18 @@ func TestPair_Wire(t *testing.T) {
 // TestRole_Promote: a person's word makes a node promotable, and nothing else.
 func TestRole_Promote(t *testing.T) {
 	t.Parallel()
+	type underWay struct {
+		summary  string
+		disabled bool
+		tried    nodeIDs
+	}
 	promote := func(id cluster.NodeID, change func(database)) func(database) any {
 		return func(d database) any {
 			change(d)
 			d.replies = nil
 			d.from(nodeA, RequestMsg{ID: 1, Request: Promote{Service: d.r.Name, Node: id, AcceptLoss: true}})
 			if len(d.replies) == 0 {
-				return fmt.Sprint(d.r.Summary(), ", disabled ", d.st.lifecycle.disabled(d.r), ", tried ", d.r.Tried)
+				return underWay{summary: d.r.Summary(), disabled: d.st.lifecycle.disabled(d.r), tried: d.r.Tried}
 			}
 			return int(d.replies[0].Result)
 		}
@@ -284,7 +293,7 @@ func TestRole_Promote(t *testing.T) {
 			d.ask("disable", d.instance(nodeB))
 			d.st.PolicyOf(d.r).Depend = []string{d.instance(nodeB).Name}
 		}))},
-		{"all is well", "db starting on 3, disabled false, tried []", promote(nodeC, stopped(func(d database) {
+		{"all is well", underWay{summary: "db starting on 3"}, promote(nodeC, stopped(func(d database) {
 			d.r.Tried = []cluster.NodeID{nodeB}
 		}))},
 		{"an eligible node needs no word", "a b", func(d database) any {
@@ -358,7 +367,7 @@ func TestPair_Questions(t *testing.T) {
 			b.Member, b.Safe, b.GoneReason = false, false, cluster.Failed
 			return d.st.Pairs.BlockingStandby(d.r) == b
 		}},
-		{"only data that were read can be unreadable", "c", func(d database) any {
+		{"only data that were read can be unreadable", names{"c"}, func(d database) any {
 			d.stop().hold(atRecord, "-", "?")
 			return d.where(func(n *Node) bool {
 				return strings.Contains(d.st.Pairs.waitForInstance(d.r, n.Name, "").Text, "cannot read")

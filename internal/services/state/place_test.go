@@ -1,29 +1,34 @@
 package state
 
 import (
-	"fmt"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 func TestPlace_Wait(t *testing.T) {
-	checkAnswers(t, func(w *world) any {
+	checkFields(t, func(w *world) api.Wait {
 		x := w.st.Placer.WaitForPlace(w.web, w.st.Placer.Place(w.web, 0).Candidates)
-		return fmt.Sprint(x.For, "/", x.On)
-	}, []rule{
-		{"the first node of its domain", story(onlyOn(2, 3), notJoined(2), notJoined(3)), "domain/lnx2"},
-		{"standby is the easiest to end", story(outdated(1), onStandby(2), outdated(3)), "standby/lnx2"},
-		{"a configuration", story(notJoined(1), outdated(2), notJoined(3)), "configuration/lnx2"},
-		{"the end of a ban", story(notJoined(1), barredFrom(2), notJoined(3)), "retry/"},
-		{"an exclusive service", story(onlyOn(2), another("db", 2, isExclusive)), "exclusive/lnx2"},
-		{"an instance", story(onlyOn(2), hasInstances(1, 0), requires(beside("dns"))), "copy/lnx2"},
-		{"a condition", requires(beside("db")), "condition/service:db"},
-		{"capacity", constrained(resource.Constraints{Uses: slot()}), "capacity/"},
+		return api.Wait{For: x.For, On: x.On}
+	}, []ruleOf[api.Wait]{
+		{"the first node of its domain", story(onlyOn(2, 3), notJoined(2), notJoined(3)),
+			api.Wait{For: api.WaitForDomain, On: "lnx2"}},
+		{"standby is the easiest to end", story(outdated(1), onStandby(2), outdated(3)),
+			api.Wait{For: api.WaitForStandby, On: "lnx2"}},
+		{"a configuration", story(notJoined(1), outdated(2), notJoined(3)),
+			api.Wait{For: api.WaitForConfig, On: "lnx2"}},
+		{"the end of a ban", story(notJoined(1), barredFrom(2), notJoined(3)), api.Wait{For: api.WaitForRetry}},
+		{"an exclusive service", story(onlyOn(2), another("db", 2, isExclusive)),
+			api.Wait{For: api.WaitForExclusive, On: "lnx2"}},
+		{"an instance", story(onlyOn(2), hasInstances(1, 0), requires(beside("dns"))),
+			api.Wait{For: api.WaitForInstance, On: "lnx2"}},
+		{"a condition", requires(beside("db")), api.Wait{For: api.WaitForCondition, On: "service:db"}},
+		{"capacity", constrained(resource.Constraints{Uses: slot()}), api.Wait{For: api.WaitForCapacity}},
 		{"an instance waits only for its own node", story(isInstance, outdated(1), onStandby(2)),
-			"configuration/lnx1"},
+			api.Wait{For: api.WaitForConfig, On: "lnx1"}},
 	})
 }
 

@@ -69,17 +69,25 @@ func TestReadiness_Stranded(t *testing.T) {
 
 func TestReadiness_OfANode(t *testing.T) {
 	const noDisk, full = "lnx2 cannot start web: no disk", "lnx2 is not ready for any service: fs: gone"
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint(w.st.Placer.unreadyNodes(w.web), w.st.Placer.Unready(w.web), w.st.Node(2).doubtAbout(w.web))
-	}, []rule{
-		{"for this service", unreadyOn(2), "[2] [" + noDisk + "]" + noDisk},
-		{"for all", isShortOf(2, "", "fs"), "[2] [" + full + "]" + full},
-		{"for another", isShortOf(2, "service:app", "fs"), "[] []"},
-		{"it does not work", story(unreadyOn(3), notJoined(3)), "[3] []"},
-		{"it may not run it", story(unreadyOn(3), onlyOn(1)), "[3] []"},
-		{"scores come first", story(unreadyOn(2), hasScoredRole), "[] [" + noDisk + "]" + noDisk},
+	type unready struct {
+		nodes nodeIDs
+		lines []string
+		doubt string // about node 2
+	}
+	checkFields(t, func(w *world) unready {
+		return unready{
+			nodes: w.st.Placer.unreadyNodes(w.web), lines: w.st.Placer.Unready(w.web),
+			doubt: w.st.Node(2).doubtAbout(w.web),
+		}
+	}, []ruleOf[unready]{
+		{"for this service", unreadyOn(2), unready{nodes: nodeIDs{2}, lines: []string{noDisk}, doubt: noDisk}},
+		{"for all", isShortOf(2, "", "fs"), unready{nodes: nodeIDs{2}, lines: []string{full}, doubt: full}},
+		{"for another", isShortOf(2, "service:app", "fs"), unready{}},
+		{"it does not work", story(unreadyOn(3), notJoined(3)), unready{nodes: nodeIDs{3}}},
+		{"it may not run it", story(unreadyOn(3), onlyOn(1)), unready{nodes: nodeIDs{3}}},
+		{"scores come first", story(unreadyOn(2), hasScoredRole), unready{lines: []string{noDisk}, doubt: noDisk}},
 		{"it does not know yet", sends(2, Readiness{Checking: true}),
-			"[] []lnx2 is still checking whether it could start the services"},
+			unready{doubt: "lnx2 is still checking whether it could start the services"}},
 	})
 }
 
@@ -112,10 +120,17 @@ func TestReadiness_AfterARepair(t *testing.T) {
 func TestReadiness_NewChance(t *testing.T) {
 	failed := story(brokenOn(2), func(w *world) { w.web.Suspects = []cluster.NodeID{2} })
 	ready := sends(2, Readiness{})
-	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.web.BrokenNodes(), w.web.Suspects) }, []rule{
-		{"what it lacked is back", story(failed, unreadyOn(2), ready), "[2] []"},
-		{"and it waits", story(failed, isStopped, retryIn(9), unreadyOn(2), ready), "[] []"},
-		{"more is missing", story(failed, unreadyOn(2), isShortOf(2, "", "fs")), "[2] [2]"},
-		{"a general shortfall explains no failure", story(failed, isShortOf(2, "", "fs"), ready), "[2] [2]"},
+	type avoided struct {
+		broken, suspects nodeIDs
+	}
+	checkFields(t, func(w *world) avoided {
+		return avoided{broken: w.web.BrokenNodes(), suspects: w.web.Suspects}
+	}, []ruleOf[avoided]{
+		{"what it lacked is back", story(failed, unreadyOn(2), ready), avoided{broken: nodeIDs{2}}},
+		{"and it waits", story(failed, isStopped, retryIn(9), unreadyOn(2), ready), avoided{}},
+		{"more is missing", story(failed, unreadyOn(2), isShortOf(2, "", "fs")),
+			avoided{broken: nodeIDs{2}, suspects: nodeIDs{2}}},
+		{"a general shortfall explains no failure", story(failed, isShortOf(2, "", "fs"), ready),
+			avoided{broken: nodeIDs{2}, suspects: nodeIDs{2}}},
 	})
 }

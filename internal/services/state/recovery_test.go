@@ -82,24 +82,28 @@ func TestRecovery_NoNodeStartsIt(t *testing.T) {
 func TestRecovery_NewChance(t *testing.T) {
 	past := func(steps ...step) step { return story(brokenOn(2), barredFrom(3), story(steps...)) }
 	boot := func(n uint64) step { return joins(2, JoinMsg{Boot: n}) }
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint(w.web.BrokenNodes(), w.web.BarredNodes(w.st.now))
-	}, []rule{
-		{"it has held", past(reports(ReportHeld, ReportMsg{})), "[] [3]"},
-		{"a person stops it", past(asks("stop", 0), ends(true)), "[] [3]"},
-		{"moves it", past(asks("relocate", 0)), "[] []"},
-		{"or enables it", past(isStopped, asks("enable", 0)), "[] []"},
-		{"a restart is none", past(asks("restart", 0)), "[2] [3]"},
+	type avoided struct {
+		broken, barred nodeIDs
+	}
+	checkFields(t, func(w *world) avoided {
+		return avoided{broken: w.web.BrokenNodes(), barred: w.web.BarredNodes(w.st.now)}
+	}, []ruleOf[avoided]{
+		{"it has held", past(reports(ReportHeld, ReportMsg{})), avoided{barred: nodeIDs{3}}},
+		{"a person stops it", past(asks("stop", 0), ends(true)), avoided{barred: nodeIDs{3}}},
+		{"moves it", past(asks("relocate", 0)), avoided{}},
+		{"or enables it", past(isStopped, asks("enable", 0)), avoided{}},
+		{"a restart is none", past(asks("restart", 0)), avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
 		{"nor is an event script", past(func(w *world) {
 			w.st.requests.request(record.Requester{}, Relocate{Service: w.web.Name})
-		}), "[2] [3]"},
-		{"a change of the service", past(isStopped, changes(newResources)), "[] [3]"},
-		{"not while it runs", past(changes(newResources)), "[2] [3]"},
-		{"nor any other change", past(isStopped, reconfigured), "[2] [3]"},
-		{"except in version 8", past(oldRelease, isStopped, reconfigured), "[] [3]"},
-		{"the node boots", past(boot(7), boot(8)), "[] [3]"},
-		{"it only joins again", past(boot(7), boot(7)), "[2] [3]"},
-		{"what is stopping has not held", past(asks("restart", 0), reports(ReportHeld, ReportMsg{})), "[2] [3]"},
+		}), avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
+		{"a change of the service", past(isStopped, changes(newResources)), avoided{barred: nodeIDs{3}}},
+		{"not while it runs", past(changes(newResources)), avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
+		{"nor any other change", past(isStopped, reconfigured), avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
+		{"except in version 8", past(oldRelease, isStopped, reconfigured), avoided{barred: nodeIDs{3}}},
+		{"the node boots", past(boot(7), boot(8)), avoided{barred: nodeIDs{3}}},
+		{"it only joins again", past(boot(7), boot(7)), avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
+		{"what is stopping has not held", past(asks("restart", 0), reports(ReportHeld, ReportMsg{})),
+			avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
 	})
 }
 

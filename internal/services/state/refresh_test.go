@@ -46,9 +46,15 @@ func TestRefresh_WhoIsAsked(t *testing.T) {
 }
 
 func TestRefresh_WhatIsForgotten(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.web.BrokenNodes(), w.web.Refresh.Doubt) }, []rule{
-		{"failures and doubts", story(brokenOn(2), isUndecided, isRefreshed), "[]"},
-		{"not why it was disabled", story(brokenOn(2), isDisabled, isRefreshed), "[2]"},
+	type kept struct {
+		broken nodeIDs
+		doubt  string
+	}
+	checkFields(t, func(w *world) kept {
+		return kept{broken: w.web.BrokenNodes(), doubt: w.web.Refresh.Doubt}
+	}, []ruleOf[kept]{
+		{"failures and doubts", story(brokenOn(2), isUndecided, isRefreshed), kept{}},
+		{"not why it was disabled", story(brokenOn(2), isDisabled, isRefreshed), kept{broken: nodeIDs{2}}},
 	})
 }
 

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -78,19 +78,34 @@ func TestRefusal_Target(t *testing.T) {
 }
 
 func TestRefusal_ForceLeavesNothingBehind(t *testing.T) {
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprintf("%v %q %v", w.st.out.Confirmed, w.web.FailureReason, w.web.FailedOn)
-	}, []rule{{"after another failed stop", story(isFailed, orders(Disable{Service: "service:web", Force: true}),
-		reports(ReportDone, ReportMsg{Reason: "busy"})), `[{service:web 1}] "" [] | an administrator has confirmed`}})
+	type traces struct {
+		confirmed []ConfirmedStop
+		reason    string
+		failedOn  []record.NodeFailures
+		told      bool
+	}
+	checkFields(t, func(w *world) traces {
+		return traces{
+			confirmed: w.st.out.Confirmed, reason: w.web.FailureReason, failedOn: w.web.FailedOn,
+			told: strings.Contains(w.said(), "an administrator has confirmed"),
+		}
+	},
+		[]ruleOf[traces]{{"after another failed stop",
+			story(isFailed, orders(Disable{Service: "service:web", Force: true}),
+				reports(ReportDone, ReportMsg{Reason: "busy"})),
+			traces{confirmed: []ConfirmedStop{{Service: "service:web", Node: 1}}, told: true}}})
 }
 
 // The nodes send a report about a safe node for as long as it is news.
 func TestAcceptsSafe_OnlyNews(t *testing.T) {
 	left, off := SafeMsg{Node: 2, Ring: 99, Left: true}, SafeMsg{Node: 2, Ring: 99}
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint("left ", w.st.AcceptsSafe(left), ", off ", w.st.AcceptsSafe(off))
-	}, []rule{
-		{"it has left", story(nodeLeft(2), sends(3, left)), "left false, off true"},
-		{"it is off", story(nodeLeft(2), sends(3, off)), "left false, off false"},
+	type accepted struct {
+		left, off bool
+	}
+	checkFields(t, func(w *world) accepted {
+		return accepted{left: w.st.AcceptsSafe(left), off: w.st.AcceptsSafe(off)}
+	}, []ruleOf[accepted]{
+		{"it has left", story(nodeLeft(2), sends(3, left)), accepted{off: true}},
+		{"it is off", story(nodeLeft(2), sends(3, off)), accepted{}},
 	})
 }

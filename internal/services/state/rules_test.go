@@ -2,9 +2,13 @@ package state
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -47,6 +51,36 @@ func checkAnswers(t *testing.T, question func(w *world) any, rules []rule) {
 		}
 		if !strings.Contains(w.said(), text) {
 			t.Errorf("%s: no %q in\n%s", tc.name, text, w.said())
+		}
+	}
+}
+
+// These are lists in the expected values.
+type (
+	names   = []string
+	nodeIDs = []cluster.NodeID
+)
+
+// diffFields is cmp.Diff for types with unexported fields. An empty list equals nil.
+func diffFields(want, got any) string {
+	return cmp.Diff(want, got, cmpopts.EquateEmpty(), cmp.Exporter(func(reflect.Type) bool { return true }))
+}
+
+// ruleOf is a rule whose answer has several fields.
+type ruleOf[T any] struct {
+	name string
+	do   func(w *world)
+	want T
+}
+
+// checkFields is checkAnswers for an answer with several fields.
+func checkFields[T any](t *testing.T, question func(w *world) T, rules []ruleOf[T]) {
+	t.Parallel()
+	for _, tc := range rules {
+		w := newWorld(t)
+		tc.do(w)
+		if diff := diffFields(tc.want, question(w)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
@@ -271,18 +270,20 @@ func TestSuccessor_EnableWaitsForReservedRoom(t *testing.T) {
 		state   api.ServiceState
 		waiting bool
 	}
-	checkAnswers(t, func(w *world) any { return outcome{w.web.State, w.web.Serving.Request != nil} }, []rule{
-		{"it waits", story(full, enable), fmt.Sprint(outcome{api.ServiceStopped, true})},
-		{"and starts", story(full, enable, resign), fmt.Sprint(outcome{api.ServiceStarting, true})},
+	checkFields(t, func(w *world) outcome {
+		return outcome{state: w.web.State, waiting: w.web.Serving.Request != nil}
+	}, []ruleOf[outcome]{
+		{"it waits", story(full, enable), outcome{state: api.ServiceStopped, waiting: true}},
+		{"and starts", story(full, enable, resign), outcome{state: api.ServiceStarting, waiting: true}},
 		{"not in a locked cluster", story(full, enable, func(w *world) { w.request(Lock{}) }),
-			fmt.Sprint(outcome{api.ServiceStopped, false})},
+			outcome{state: api.ServiceStopped}},
 		{"nor after a person has disabled it", story(full, enable, asks("disable", 0)),
-			fmt.Sprint(outcome{api.ServiceDisabled, false})},
-		{"stopped it", story(full, enable, asks("stop", 0)), fmt.Sprint(outcome{api.ServiceStopped, false})},
-		{"or frozen it", story(full, enable, asks("freeze", 0)), fmt.Sprint(outcome{api.ServiceStopped, false})},
+			outcome{state: api.ServiceDisabled}},
+		{"stopped it", story(full, enable, asks("stop", 0)), outcome{state: api.ServiceStopped}},
+		{"or frozen it", story(full, enable, asks("freeze", 0)), outcome{state: api.ServiceStopped}},
 		{"nor if no node has room", story(full, another("dns", 2, takesSlot), enable),
-			fmt.Sprint(outcome{api.ServiceDisabled, false})},
+			outcome{state: api.ServiceDisabled}},
 		{"version 8 refuses it", story(full, func(w *world) { w.st.Version = 8 }, enable),
-			fmt.Sprint(outcome{api.ServiceDisabled, false})},
+			outcome{state: api.ServiceDisabled}},
 	})
 }

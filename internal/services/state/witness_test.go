@@ -47,30 +47,30 @@ func TestWitness_Successor(t *testing.T) {
 		d.r.NoteReceipt(record.Receipt{Node: nodeB, Counter: d.pair().Counter, Retained: true})
 	}
 	playCases(t, []databaseCase{
-		{"both confirm the pair", "b", after(same)},
-		{"the fallback is behind", "b", with(atRecord, atOld, same)},
-		{"it is ahead", "c", with(atRecord, atNew, same)},
-		{"and remote", "", with(atRecord, atNew, func(d database) { d.role().Remote = []string{"c"} })},
-		{"it is unreadable", "", with(atRecord, "?", same)},
-		{"it has no data", "", with(atRecord, atNothing, same)},
-		{"another instance may be ahead", "b", with(atRecord, atNew, noFallback)},
-		{"or unreadable", "b", with(atRecord, "?", noFallback)},
-		{"but must have answered", "", with(atRecord, "-", noFallback)},
-		{"and not have been promoted", "", with(atRecord, atChild, noFallback)},
-		{"the standby is unreadable", "", with("?", atRecord, same)},
-		{"it has old data", "", with(atOld, atRecord, same)},
-		{"its data are newer than the record", "", with(atChild, atRecord, same)},
-		{"it has no receipt", "", after(func(d database) { d.rejoin(nodeB) })},
-		{"the witness has none", "", after(func(d database) { d.rejoin(nodeC) })},
-		{"or an old one", "", after(func(d database) { amend(d, plain); d.saved(nodeB) })},
-		{"or is gone", "", after(func(d database) { noFallback(d); d.st.Node(nodeC).Joined = false })},
-		{"the promise is withdrawn", "", after(func(d database) {
+		{"both confirm the pair", names{"b"}, after(same)},
+		{"the fallback is behind", names{"b"}, with(atRecord, atOld, same)},
+		{"it is ahead", names{"c"}, with(atRecord, atNew, same)},
+		{"and remote", names{}, with(atRecord, atNew, func(d database) { d.role().Remote = []string{"c"} })},
+		{"it is unreadable", names{}, with(atRecord, "?", same)},
+		{"it has no data", names{}, with(atRecord, atNothing, same)},
+		{"another instance may be ahead", names{"b"}, with(atRecord, atNew, noFallback)},
+		{"or unreadable", names{"b"}, with(atRecord, "?", noFallback)},
+		{"but must have answered", names{}, with(atRecord, "-", noFallback)},
+		{"and not have been promoted", names{}, with(atRecord, atChild, noFallback)},
+		{"the standby is unreadable", names{}, with("?", atRecord, same)},
+		{"it has old data", names{}, with(atOld, atRecord, same)},
+		{"its data are newer than the record", names{}, with(atChild, atRecord, same)},
+		{"it has no receipt", names{}, after(func(d database) { d.rejoin(nodeB) })},
+		{"the witness has none", names{}, after(func(d database) { d.rejoin(nodeC) })},
+		{"or an old one", names{}, after(func(d database) { amend(d, plain); d.saved(nodeB) })},
+		{"or is gone", names{}, after(func(d database) { noFallback(d); d.st.Node(nodeC).Joined = false })},
+		{"the promise is withdrawn", names{}, after(func(d database) {
 			d.st.Pairs.mergePair(d.pair().Withdraw(d.now))
 			d.saved(nodeB, nodeC)
 		})},
-		{"the primary is joining", "", after(func(d database) { d.st.Node(nodeA).Member = true })},
-		{"a retained standby needs no witness", "b", after(retained)},
-		{"unless it was revoked", "",
+		{"the primary is joining", names{}, after(func(d database) { d.st.Node(nodeA).Member = true })},
+		{"a retained standby needs no witness", names{"b"}, after(retained)},
+		{"unless it was revoked", names{},
 			after(func(d database) { retained(d); d.r.NoteSync(record.Revoked, d.pair().Counter) })},
 	})
 }
@@ -135,28 +135,29 @@ func TestWitness_Plan(t *testing.T) {
 				d.r.NoteReceipt(record.Receipt{Node: id, Counter: d.pair().Counter})
 			}
 			w := d.st.Placer.PlanWitnesses(d.r, Votes{Spare: spare, Of: func(cluster.NodeID) int { return 1 }})
-			return fmt.Sprintf("%d/%s/%s", w.Need, w.Nodes, w.Fallback)
+			return Witnesses{Need: w.Need, Nodes: w.Nodes, Fallback: w.Fallback}
 		}
 	}
 	playCases(t, []databaseCase{
-		{"three nodes", "1/c/c", plan(3, 3, 1)},
-		{"one is absent", "0//", plan(3, 2, 1)},
-		{"or leaving", "0//", func(d database) any { d.st.Node(nodeC).Leaving = true; return plan(3, 3, 1)(d) }},
-		{"there is no standby", "0//", func(d database) any { d.alone(); return plan(3, 3, 1)(d) }},
-		{"the better of two followers is the fallback", "1/c 4/4", func(d database) any {
-			plan(4, 4, 1)(d)
-			w := &world{d.planner, t, d.r}
-			w.add("pg@4", 4, ServicePolicy{Relations: Relations{InstanceOf: pg, InstanceOn: 4}})
-			d.st.Node(4).Instance, d.r.Followers = 4, append(d.r.Followers, resource.Follower{Node: "4"})
-			d.st.Policy.Nodes = d.st.Policy.Nodes[:3]
-			w.prefers(4)
-			return plan(4, 4, 1)(d)
-		}},
-		{"a quorum disk lets one node work alone", "0//", plan(3, 3, 2)},
-		{"four nodes", "1/c 4/c", plan(4, 4, 1)},
-		{"with a quorum device", "1/c 4/c", plan(4, 4, 2)},
-		{"five nodes", "2/c 4 5/", plan(5, 5, 2)},
-		{"one is absent", "1/c 4/c", plan(5, 4, 2)},
+		{"three nodes", Witnesses{Need: 1, Nodes: "c", Fallback: "c"}, plan(3, 3, 1)},
+		{"one is absent", Witnesses{}, plan(3, 2, 1)},
+		{"or leaving", Witnesses{}, func(d database) any { d.st.Node(nodeC).Leaving = true; return plan(3, 3, 1)(d) }},
+		{"there is no standby", Witnesses{}, func(d database) any { d.alone(); return plan(3, 3, 1)(d) }},
+		{"the better of two followers is the fallback", Witnesses{Need: 1, Nodes: "c 4", Fallback: "4"},
+			func(d database) any {
+				plan(4, 4, 1)(d)
+				w := &world{d.planner, t, d.r}
+				w.add("pg@4", 4, ServicePolicy{Relations: Relations{InstanceOf: pg, InstanceOn: 4}})
+				d.st.Node(4).Instance, d.r.Followers = 4, append(d.r.Followers, resource.Follower{Node: "4"})
+				d.st.Policy.Nodes = d.st.Policy.Nodes[:3]
+				w.prefers(4)
+				return plan(4, 4, 1)(d)
+			}},
+		{"a quorum disk lets one node work alone", Witnesses{}, plan(3, 3, 2)},
+		{"four nodes", Witnesses{Need: 1, Nodes: "c 4", Fallback: "c"}, plan(4, 4, 1)},
+		{"with a quorum device", Witnesses{Need: 1, Nodes: "c 4", Fallback: "c"}, plan(4, 4, 2)},
+		{"five nodes", Witnesses{Need: 2, Nodes: "c 4 5"}, plan(5, 5, 2)},
+		{"one is absent", Witnesses{Need: 1, Nodes: "c 4", Fallback: "c"}, plan(5, 4, 2)},
 	})
 }
 
@@ -197,7 +198,7 @@ func TestWitness_Evidence(t *testing.T) {
 		{"nor before the join", "0", receipt(nodeC, nodeC)},
 		{"none is not one for the first revision", "false",
 			func(d database) any { return d.st.Pairs.hasSaved(d.r, "b") }},
-		{"a fallback on an abandoned timeline is not ahead", "b", func(d database) any {
+		{"a fallback on an abandoned timeline is not ahead", names{"b"}, func(d database) any {
 			const fork = "7 300 1:0 2:100 3:150"
 			d.st.Pairs.mergePair(d.pair().Abandon(positionOf(fork)).Amend(d.now, Witnesses{}))
 			orphan(d.witnessed())

@@ -2,9 +2,10 @@ package longop
 
 import (
 	"errors"
-	"fmt"
 	"testing"
 	"time"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
 )
@@ -129,34 +130,46 @@ func TestMayTakeOver(t *testing.T) {
 
 func TestTakeOver(t *testing.T) {
 	t.Parallel()
-	const stuck = "interrupted on n1, with a fault"
+	type outcome struct {
+		State  api.OperationState
+		Leader string
+		Fault  bool
+	}
+	stuck := outcome{State: api.OperationInterrupted, Leader: "n1", Fault: true}
 	for name, c := range map[string]struct {
-		p           Policy
-		o           api.Operation
-		local, want string
+		p     Policy
+		o     api.Operation
+		local string
+		want  outcome
 	}{
-		"wait":                 {Policy{}, running(), "n2", stuck},
-		"repeatable":           {Policy{Repeatable: true}, running(), "n2", "failed on n1, with a fault"},
-		"fail":                 {Policy{OnLoss: Fail}, running(), "n2", "running on n2, with a fault"},
-		"no return":            {Policy{OnLoss: Fail}, running(committed), "n2", "running on n2"},
-		"pinned elsewhere":     {Policy{OnLoss: Fail, Pinned: true}, running(), "n2", stuck},
-		"pinned here":          {Policy{OnLoss: Fail, Pinned: true}, running(committed), "n1", "running on n1"},
+		"wait": {Policy{}, running(), "n2", stuck},
+		"repeatable": {Policy{Repeatable: true}, running(), "n2",
+			outcome{State: api.OperationFailed, Leader: "n1", Fault: true}},
+		"fail": {Policy{OnLoss: Fail}, running(), "n2",
+			outcome{State: api.OperationRunning, Leader: "n2", Fault: true}},
+		"no return": {Policy{OnLoss: Fail}, running(committed), "n2",
+			outcome{State: api.OperationRunning, Leader: "n2"}},
+		"pinned elsewhere": {Policy{OnLoss: Fail, Pinned: true}, running(), "n2", stuck},
+		"pinned here": {Policy{OnLoss: Fail, Pinned: true}, running(committed), "n1",
+			outcome{State: api.OperationRunning, Leader: "n1"}},
 		"a stop, after a boot": {Policy{OnLoss: Fail}, running(unlocked), "n1", stuck},
 		"another release":      {Policy{OnLoss: Fail, Version: 1}, running(offered), "n1", stuck},
-		"a handover":           {Policy{OnLoss: Fail}, running(offered), "n1", "running on n1"},
-		"a lost handover":      {Policy{OnLoss: Fail}, running(offered), "n2", "running on n2, with a fault"},
+		"a handover": {Policy{OnLoss: Fail}, running(offered), "n1",
+			outcome{State: api.OperationRunning, Leader: "n1"}},
+		"a lost handover": {Policy{OnLoss: Fail}, running(offered), "n2",
+			outcome{State: api.OperationRunning, Leader: "n2", Fault: true}},
 		"it kills each leader": {
 			Policy{OnLoss: Fail}, running(func(o *api.Operation) { o.Takeovers = maxTakeovers }), "n2", stuck,
 		},
 	} {
 		c.p.Name = c.o.Kind
 		next := takeOver(c.o, c.p, c.local)
-		got := fmt.Sprint(next.State, " on ", next.Leader)
-		if next.Fault != "" {
-			got += ", with a fault"
+		got := outcome{State: next.State, Leader: next.Leader, Fault: next.Fault != ""}
+		if diff := cmp.Diff(c.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
-		if got != c.want || compare(next, c.o) <= 0 {
-			t.Errorf("%s: got %q in term %d, want %q", name, got, next.Term, c.want)
+		if compare(next, c.o) <= 0 {
+			t.Errorf("%s: the record of term %d is not newer", name, next.Term)
 		}
 	}
 }

@@ -9,12 +9,12 @@ import (
 	"net/netip"
 	"os"
 	"path"
-	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
@@ -67,20 +67,30 @@ func TestTrust_ListsEachKind(t *testing.T) {
 		d.invite()
 		d.greetFrom("192.0.2.5", issue("bob", &ourCA, nil))
 		d.write(truststore.CertDir+"/clients/client_cert_old", string(asPEM(issue("localhost", nil, nil))))
-		var got []string
-		for _, x := range d.trusts() {
-			got = append(got,
-				fmt.Sprintf("%s|%s|%s|%s|%t|%t", x.Kind, x.Who(), x.From, x.By, !x.Since.IsZero(), !x.Until.IsZero()))
+		type entry struct {
+			Kind               trust.Kind
+			Who, By            string
+			From               []string
+			HasSince, HasUntil bool
 		}
-		slices.Sort(got)
-		if diff := cmp.Diff([]string{
-			"authority|CA|[]|auth_CAs.pem|true|true",
-			"client|localhost|[]|ricci's password|true|false",
-			"client|luci|[192.0.2.1]|ricci's password|true|true",
-			"invitation|node n2|[]|invitation of ann|true|true",
-			"key|the members|[]|" + corosyncconf.KeyPath + "|true|false",
-			"signed|bob|[192.0.2.5]|authority CA|true|true",
-		}, got); diff != "" {
+		var got []entry
+		for _, x := range d.trusts() {
+			got = append(got, entry{
+				Kind: x.Kind, Who: x.Who(), From: x.From, By: x.By,
+				HasSince: !x.Since.IsZero(), HasUntil: !x.Until.IsZero(),
+			})
+		}
+		inAnyOrder := cmpopts.SortSlices(func(a, b entry) bool { return a.Who < b.Who })
+		if diff := cmp.Diff([]entry{
+			{Kind: "authority", Who: "CA", By: "auth_CAs.pem", HasSince: true, HasUntil: true},
+			{Kind: "client", Who: "localhost", By: "ricci's password", HasSince: true},
+			{Kind: "client", Who: "luci", From: []string{"192.0.2.1"}, By: "ricci's password", HasSince: true,
+				HasUntil: true},
+			{Kind: "invitation", Who: "node n2", By: "invitation of ann", HasSince: true, HasUntil: true},
+			{Kind: "key", Who: "the members", By: corosyncconf.KeyPath, HasSince: true},
+			{Kind: "signed", Who: "bob", From: []string{"192.0.2.5"}, By: "authority CA", HasSince: true,
+				HasUntil: true},
+		}, got, inAnyOrder, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
 	})
