@@ -2,7 +2,6 @@ package quorumdisk
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -231,21 +230,34 @@ func together(changes ...func(*Core)) func(*Core) {
 
 func TestFence_Check(t *testing.T) {
 	t.Parallel()
-	notReady := func(err error) string { return "not ready: " + err.Error() + " " }
-	checkRules(t, func() *Core { c := fencer(); c.members = MaskOf(2, 3); return c }, func(c *Core) string {
-		return fmt.Sprint(c.CheckFence(3), c.Unfenceable())
-	}, []rule[string]{
-		{"all is well", nil, "<nil> []"},
-		{"no fence_qdisk", withoutFencing, errNotFencing.Error() + " [2 3]"},
-		{"stopping", releasing, errStopping.Error() + " [2 3]"},
-		{"absent", func(c *Core) { c.members = MaskOf(2) }, errAbsent.Error() + " []"},
-		{"starting", func(c *Core) { *c = *New(c.cfg) }, notReady(errNoNotice) + "[]"},
-		{"own block not read back", unverified, notReady(errNoNotice) + "[2 3]"},
-		{"an old read", func(c *Core) { c.now.Mono += 4 * time.Second }, "<nil> []"},
-		{"an older one", func(c *Core) { c.now.Mono += 4*time.Second + 1 }, notReady(errNoNotice) + "[2 3]"},
-		{"no own guarantee", func(c *Core) { c.guarantee.given = false }, "<nil> [2]"},
-		{"none of the victim", withoutGuarantee, notReady(errNoGuarantee) + "[3]"},
-		{"another run on the disk", func(c *Core) { c.fenceDisk.blocks[2].Run++ }, notReady(errNoBlock) + "[3]"},
+	type verdict struct {
+		refusal     string // of a request to fence node 3
+		unfenceable Mask
+	}
+	notReady := func(err error) string { return "not ready: " + err.Error() }
+	checkRules(t, func() *Core { c := fencer(); c.members = MaskOf(2, 3); return c }, func(c *Core) (v verdict) {
+		if err := c.CheckFence(3); err != nil {
+			v.refusal = err.Error()
+		}
+		ids := c.Unfenceable()
+		if v.unfenceable = MaskOf(ids...); !slices.Equal(ids, v.unfenceable.IDs()) {
+			t.Errorf("the nodes %v are not in order", ids)
+		}
+		return v
+	}, []rule[verdict]{
+		{"all is well", nil, verdict{}},
+		{"no fence_qdisk", withoutFencing, verdict{refusal: errNotFencing.Error(), unfenceable: MaskOf(2, 3)}},
+		{"stopping", releasing, verdict{refusal: errStopping.Error(), unfenceable: MaskOf(2, 3)}},
+		{"absent", func(c *Core) { c.members = MaskOf(2) }, verdict{refusal: errAbsent.Error()}},
+		{"starting", func(c *Core) { *c = *New(c.cfg) }, verdict{refusal: notReady(errNoNotice)}},
+		{"own block not read back", unverified, verdict{refusal: notReady(errNoNotice), unfenceable: MaskOf(2, 3)}},
+		{"an old read", func(c *Core) { c.now.Mono += 4 * time.Second }, verdict{}},
+		{"an older one", func(c *Core) { c.now.Mono += 4*time.Second + 1 },
+			verdict{refusal: notReady(errNoNotice), unfenceable: MaskOf(2, 3)}},
+		{"no own guarantee", func(c *Core) { c.guarantee.given = false }, verdict{unfenceable: MaskOf(2)}},
+		{"none of the victim", withoutGuarantee, verdict{refusal: notReady(errNoGuarantee), unfenceable: MaskOf(3)}},
+		{"another run on the disk", func(c *Core) { c.fenceDisk.blocks[2].Run++ },
+			verdict{refusal: notReady(errNoBlock), unfenceable: MaskOf(3)}},
 	})
 }
 

@@ -271,21 +271,28 @@ func TestRank_Bid(t *testing.T) {
 	starts := func(c *Core) {
 		c.peers[3] = peer{state: StateInitializing, block: Status{State: StateInitializing, Rank: c.own.Rank}}
 	}
-	checkRules(t, bidder, func(c *Core) string {
+	type block struct {
+		state   State
+		message Message
+	}
+	checkRules(t, bidder, func(c *Core) block {
 		c.runForMaster()
-		return fmt.Sprint(c.own.State, c.own.Message)
-	}, []rule[string]{
-		{"the disk is reserved", silent(30), "Running none"},
-		{"no longer", silent(31), "Master none"},
-		{"a remote disk is", together(silent(60), remote), "Running none"},
-		{"not for ever", together(silent(61), remote), "Master none"},
-		{"not for an equal", together(silent(0), inside), "Master none"},
-		{"not for a member", func(c *Core) { silent(0)(c); c.members = MaskOf(2, 4) }, "Master none"},
-		{"a better bid is accepted all the same", together(silent(0), bids(StateRunning)), "Running ack"},
-		{"unless its node is down", bids(StateNone), "Master none"},
-		{"an equal is starting", starts, "Running bid"},
-		{"a lower node is", together(starts, inside), "Master none"},
-		{"one without a rank is", func(c *Core) { starts(c); c.peers[3].block.Rank = Rank{} }, "Running bid"},
+		return block{state: c.own.State, message: c.own.Message}
+	}, []rule[block]{
+		{"the disk is reserved", silent(30), block{state: StateRunning, message: MessageNone}},
+		{"no longer", silent(31), block{state: StateMaster, message: MessageNone}},
+		{"a remote disk is", together(silent(60), remote), block{state: StateRunning, message: MessageNone}},
+		{"not for ever", together(silent(61), remote), block{state: StateMaster, message: MessageNone}},
+		{"not for an equal", together(silent(0), inside), block{state: StateMaster, message: MessageNone}},
+		{"not for a member", func(c *Core) { silent(0)(c); c.members = MaskOf(2, 4) },
+			block{state: StateMaster, message: MessageNone}},
+		{"a better bid is accepted all the same", together(silent(0), bids(StateRunning)),
+			block{state: StateRunning, message: MessageAck}},
+		{"unless its node is down", bids(StateNone), block{state: StateMaster, message: MessageNone}},
+		{"an equal is starting", starts, block{state: StateRunning, message: MessageBid}},
+		{"a lower node is", together(starts, inside), block{state: StateMaster, message: MessageNone}},
+		{"one without a rank is", func(c *Core) { starts(c); c.peers[3].block.Rank = Rank{} },
+			block{state: StateRunning, message: MessageBid}},
 	})
 }
 

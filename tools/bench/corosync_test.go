@@ -1,7 +1,7 @@
 package main
 
 import (
-	"fmt"
+	"reflect"
 	"testing"
 )
 
@@ -13,10 +13,12 @@ BenchmarkBesideC/nodes=1-2         	       1	      3325 call-ns	         0.3183 
 BenchmarkMemory/cpg-2              	1000000000	        50.00 KiB/conn	      3120 shm-KiB/conn
 PASS
 `
-	const want = "[{BesideC/nodes=1 [3325 call-ns 0.3183 call/C 115972 trip-ns]} {Memory/cpg [50.00 KiB/conn 3120 " +
-		"shm-KiB/conn]}]"
-	if got := fmt.Sprint(benchRows(text)); got != want {
-		t.Errorf("got %s\nwant %s", got, want)
+	want := []benchRow{
+		{name: "BesideC/nodes=1", figures: []string{"3325 call-ns", "0.3183 call/C", "115972 trip-ns"}},
+		{name: "Memory/cpg", figures: []string{"50.00 KiB/conn", "3120 shm-KiB/conn"}},
+	}
+	if got := benchRows(text); !reflect.DeepEqual(got, want) {
+		t.Errorf("got %+v\nwant %+v", got, want)
 	}
 	if got := benchRows("PASS\nBenchmarkOdd 1 2\n"); got != nil {
 		t.Errorf("no figures: %v", got)

@@ -4,20 +4,27 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 )
 
 func TestReadTips(t *testing.T) {
 	t.Parallel()
-	for text, want := range map[string]string{
-		`see "haobox status", or run "haobox node start" on n1`: "[{n2 n1 haobox node start 0}]",
-		`run "haobox cluster destroy --local", and "haobox security key" on a member`: "[{n2 n2 haobox cluster " +
-			"destroy --local 0} {n2 a member haobox security key 1}]",
-		`"haobox init" creates a cluster, "haobox join" joins one`: "[{n2 a member haobox node invite n2 0}]",
-		`run "haobox config apply FILE" or "haobox config edit"`:   "[]",
+	for text, want := range map[string][]tip{
+		`see "haobox status", or run "haobox node start" on n1`: {
+			{from: "n2", where: "n1", command: "haobox node start"},
+		},
+		`run "haobox cluster destroy --local", and "haobox security key" on a member`: {
+			{from: "n2", where: "n2", command: "haobox cluster destroy --local"},
+			{from: "n2", where: "a member", command: "haobox security key", rank: 1},
+		},
+		`"haobox init" creates a cluster, "haobox join" joins one`: {
+			{from: "n2", where: "a member", command: "haobox node invite n2"},
+		},
+		`run "haobox config apply FILE" or "haobox config edit"`: nil,
 	} {
-		if got := fmt.Sprint(readTips("n2", text)); got != want {
-			t.Errorf("%s: got %s, want %s", text, got, want)
+		if got := readTips("n2", text); !slices.Equal(got, want) {
+			t.Errorf("%s: got %+v, want %+v", text, got, want)
 		}
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/haobox/haobox/internal/admin/drill"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
@@ -38,43 +40,51 @@ func TestMonitor(t *testing.T) {
 	t.Parallel()
 	rejected := api.ServiceHealth{State: api.HealthPending, Rejected: true}
 	unreachable := api.ServiceHealth{State: api.HealthPassing, Peer: api.HealthFailing}
+	type failure struct {
+		Second   int64
+		Services []string
+	}
+	web := []string{"service:web"}
 	for name, c := range map[string]struct {
 		check  string
 		health api.ServiceHealth
 		client map[int]error
 		change func(*Roll)
-		want   string // the first second with a failure, and its services
+		want   *failure // the first one
 	}{
-		"failing":      {health: api.ServiceHealth{State: api.HealthFailing}, want: "0 [service:web]"},
+		"failing": {health: api.ServiceHealth{State: api.HealthFailing},
+			want: &failure{Second: 0, Services: web}},
 		"silent start": {health: api.ServiceHealth{State: api.HealthPending}, client: map[int]error{1: errBroken}},
-		"errors":       {health: rejected, want: "10 [service:web]"},
-		"own window":   {health: rejected, check: `interval="10"`, want: "31 [service:web]"},
-		"own grace":    {health: rejected, check: `grace="40"`, want: "41 [service:web]"},
+		"errors":       {health: rejected, want: &failure{Second: 10, Services: web}},
+		"own window":   {health: rejected, check: `interval="10"`, want: &failure{Second: 31, Services: web}},
+		"own grace":    {health: rejected, check: `grace="40"`, want: &failure{Second: 41, Services: web}},
 		"slow before": {
 			health: api.ServiceHealth{State: api.HealthPending, Rejected: true, StartSeconds: 12},
-			want:   "25 [service:web]",
+			want:   &failure{Second: 25, Services: web},
 		},
-		"unreachable":           {health: unreachable, want: "0 [service:web]"},
+		"unreachable":           {health: unreachable, want: &failure{Second: 0, Services: web}},
 		"peer is being updated": {health: unreachable, change: func(r *Roll) { r.Nodes[2].Step = StepReboot }},
 		"dependency": {
-			health: rejected, want: "10 [service:web service:db]",
+			health: rejected, want: &failure{Second: 10, Services: []string{"service:web", "service:db"}},
 			change: func(r *Roll) { r.Nodes[1].Step, r.Services[1].Home = StepPending, "n2" },
 		},
-		"silent client": {client: map[int]error{1: errBroken}, want: "61 [service:web]"},
+		"silent client": {client: map[int]error{1: errBroken}, want: &failure{Second: 61, Services: web}},
 		"cannot ask":    {client: map[int]error{1: platform.NoAnswer(errBroken)}},
-		"foreign URL":   {client: map[int]error{2: drill.Rejection("503")}, want: "10 [service:db service:web]"},
-		"passes again":  {health: api.ServiceHealth{State: api.HealthPassing, Rejected: true}},
+		"foreign URL": {client: map[int]error{2: drill.Rejection("503")},
+			want: &failure{Second: 10, Services: []string{"service:db", "service:web"}}},
+		"passes again": {health: api.ServiceHealth{State: api.HealthPassing, Rejected: true}},
 		"peer is back": {
-			health: unreachable, want: "0 [service:web]",
+			health: unreachable, want: &failure{Second: 0, Services: web},
 			change: func(r *Roll) { r.Nodes[2].Step, r.Nodes[2].Standby = StepRejoin, false },
 		},
 		"client agrees with the peer": {
-			health: unreachable, client: map[int]error{1: errBroken}, want: "61 [service:web]",
+			health: unreachable, client: map[int]error{1: errBroken}, want: &failure{Second: 61, Services: web},
 			change: func(r *Roll) { r.Nodes[2].Step = StepReboot },
 		},
-		"patient client": {client: map[int]error{1: errBroken}, check: `grace="80"`, want: "81 [service:web]"},
+		"patient client": {client: map[int]error{1: errBroken}, check: `grace="80"`,
+			want: &failure{Second: 81, Services: web}},
 		"URL of web": {
-			client: map[int]error{2: drill.Rejection("503")}, want: "10 [service:web]",
+			client: map[int]error{2: drill.Rejection("503")}, want: &failure{Second: 10, Services: web},
 			change: func(r *Roll) { r.Services[2].URL = "http://192.0.2.9/" },
 		},
 	} {
@@ -83,14 +93,14 @@ func TestMonitor(t *testing.T) {
 		if c.change != nil {
 			c.change(r)
 		}
-		got := ""
-		for second := int64(0); second < 100 && got == ""; second++ {
+		var got *failure
+		for second := int64(0); second < 100 && got == nil; second++ {
 			for _, f := range m.assess(time.Unix(second, 0), s, r, nil, c.client).failing {
-				got = fmt.Sprint(second, f.services)
+				got = &failure{Second: second, Services: f.services}
 			}
 		}
-		if got != c.want {
-			t.Errorf("%s: got %q, want %q", name, got, c.want)
+		if diff := cmp.Diff(c.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}
 	}
 }

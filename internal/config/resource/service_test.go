@@ -1,9 +1,10 @@
 package resource
 
 import (
-	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -77,8 +78,9 @@ func TestDomain_AsTheScheduler(t *testing.T) {
 		<failoverdomainnode name="B" priority="1"/><failoverdomainnode name="a" priority="200"/>
 		</failoverdomain></failoverdomains><service name="s" domain="D"/>`)
 	top := set.ByID("service:s")
-	if got := fmt.Sprint(set.DomainOf(top).Ranked()); got != "[{a 1 0} {B -1 1}]" {
-		t.Errorf("a priority beyond 100 counts as none, which is the best; got %s", got)
+	want := []DomainNode{{Name: "a", ID: 1, Priority: 0}, {Name: "B", ID: -1, Priority: 1}}
+	if diff := cmp.Diff(want, set.DomainOf(top).Ranked()); diff != "" {
+		t.Errorf("a priority beyond 100 counts as none, which is the best (-want +got):\n%s", diff)
 	}
 	if !set.Allows(top, "a") || set.Allows(top, "b") {
 		t.Error("a member in another case is no node")

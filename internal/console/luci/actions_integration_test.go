@@ -36,25 +36,27 @@ func TestActions(t *testing.T) {
 	nodes := c.manage(sample("c", "n1", "n2"), "n1", "n2")
 	b := c.as(root)
 	const web, n1, n2 = "services/web", "nodes/n1", "nodes/n2"
+	type starts struct{ n1, n2 int }
 	for _, step := range []struct {
 		page, buttons string
 		// shows is on the page of the service afterwards.
 		shows string
 		// on is where the script is started, and starts how often that happened on each node.
-		on, starts string
+		on     string
+		starts starts
 	}{
-		{web, "", "Running on n1", "n1", "1 0"},
-		{web, "Move to n2", "Running on n2", "n2", "1 1"},
-		{web, "Stop,Cancel", "Running on n2", "n2", "1 1"},
-		{web, "Restart,Restart", "Running on n2", "n2", "1 2"},
-		{web, "Freeze", "Thaw", "n2", "1 2"},
-		{web, "Thaw", "!Thaw", "n2", "1 2"},
-		{web, "Stop,Stop", "Start on n2", "", "1 2"},
-		{web, "Start on n2", "Running on n2", "n2", "1 3"},
-		{n2, "Standby,Standby", "Running on n1", "n1", "2 3"},
-		{n2, "End Standby", "!Standby", "n1", "2 3"},
-		{n1, "Stop,Stop", "Running on n2", "n2", "2 4"},
-		{n1, "Start", "Move to n1", "n2", "2 4"},
+		{web, "", "Running on n1", "n1", starts{n1: 1, n2: 0}},
+		{web, "Move to n2", "Running on n2", "n2", starts{n1: 1, n2: 1}},
+		{web, "Stop,Cancel", "Running on n2", "n2", starts{n1: 1, n2: 1}},
+		{web, "Restart,Restart", "Running on n2", "n2", starts{n1: 1, n2: 2}},
+		{web, "Freeze", "Thaw", "n2", starts{n1: 1, n2: 2}},
+		{web, "Thaw", "!Thaw", "n2", starts{n1: 1, n2: 2}},
+		{web, "Stop,Stop", "Start on n2", "", starts{n1: 1, n2: 2}},
+		{web, "Start on n2", "Running on n2", "n2", starts{n1: 1, n2: 3}},
+		{n2, "Standby,Standby", "Running on n1", "n1", starts{n1: 2, n2: 3}},
+		{n2, "End Standby", "!Standby", "n1", starts{n1: 2, n2: 3}},
+		{n1, "Stop,Stop", "Running on n2", "n2", starts{n1: 2, n2: 4}},
+		{n1, "Start", "Move to n1", "n2", starts{n1: 2, n2: 4}},
 	} {
 		if labels := strings.Split(step.buttons, ","); step.buttons != "" {
 			b.open("/cluster/c/" + step.page).awaits(labels[0]).click(labels...)
@@ -67,10 +69,10 @@ func TestActions(t *testing.T) {
 				on += n.Name
 			}
 		}
-		if starts := fmt.Sprint(nodes[0].Starts("web"),
-			nodes[1].Starts("web")); on != step.on || starts != step.starts {
-			t.Fatalf("after %q, web runs on %q and has the starts %s; want %q and %s",
-				step.buttons, on, starts, step.on, step.starts)
+		got := starts{n1: nodes[0].Starts("web"), n2: nodes[1].Starts("web")}
+		if on != step.on || got != step.starts {
+			t.Fatalf("after %q, web runs on %q and has the starts %+v; want %q and %+v",
+				step.buttons, on, got, step.on, step.starts)
 		}
 	}
 

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"reflect"
 	"testing"
 
@@ -88,16 +87,26 @@ func TestConstraint_Prefer(t *testing.T) {
 func TestConstraint_Capacity(t *testing.T) {
 	uses := constrained(resource.Constraints{Uses: slot()})
 	kinds := []resource.Amount{{Name: "ram", Count: 1}, {Name: "slots", Count: 3}}
-	free := func(x scheduler.Rating) any { return x.Free[0] }
-	checkAnswers(t, func(w *world) any {
+	free := func(x scheduler.Rating) any { return int(x.Free[0]) }
+	type room struct {
+		withReservations, without []any // what is free on each node
+	}
+	checkFields(t, func(w *world) room {
 		story(withSlots, uses)(w)
-		return fmt.Sprint(ratings(assumptions{}, free)(w), ratings(assumptions{unreserved: true}, free)(w))
-	}, []rule{
-		{"its own use", story(), "[1 1 1] [1 1 1]"},
-		{"an owner and a successor", another("db", 2, uses, successorIs(3)), "[1 0 0] [1 0 1]"},
-		{"a failed stop", another("db", 0, uses, isFailed), "[0 1 1] [0 1 1]"},
-		{"several kinds", another("db", 2, constrained(resource.Constraints{Uses: kinds})), "[1 -2 1] [1 -2 1]"},
-		{"no record", another("db", 2, uses, func(w *world) { delete(w.st.Records, w.web.Name) }), "[1 1 1] [1 1 1]"},
+		return room{
+			withReservations: ratings(assumptions{}, free)(w).([]any),
+			without:          ratings(assumptions{unreserved: true}, free)(w).([]any),
+		}
+	}, []ruleOf[room]{
+		{"its own use", story(), room{withReservations: []any{1, 1, 1}, without: []any{1, 1, 1}}},
+		{"an owner and a successor", another("db", 2, uses, successorIs(3)),
+			room{withReservations: []any{1, 0, 0}, without: []any{1, 0, 1}}},
+		{"a failed stop", another("db", 0, uses, isFailed),
+			room{withReservations: []any{0, 1, 1}, without: []any{0, 1, 1}}},
+		{"several kinds", another("db", 2, constrained(resource.Constraints{Uses: kinds})),
+			room{withReservations: []any{1, -2, 1}, without: []any{1, -2, 1}}},
+		{"no record", another("db", 2, uses, func(w *world) { delete(w.st.Records, w.web.Name) }),
+			room{withReservations: []any{1, 1, 1}, without: []any{1, 1, 1}}},
 	})
 }
 

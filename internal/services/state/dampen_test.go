@@ -115,9 +115,12 @@ func TestDampen_Snapshot(t *testing.T) {
 	w.pings("lnx1", "0")
 	w.pings("lnx2", "")
 	s, err := Restore(w.st.Snapshot(), Version)
-	if err != nil || !bytes.Equal(s.Snapshot(), w.st.Snapshot()) || s.Attributes.DueAt() != w.now+31 ||
-		fmt.Sprint(s.Attributes.Dampenings()[0].Waiting) != "[{lnx1 0 false} {lnx2  true}]" {
-		t.Errorf("%v, %v", s.Attributes.Dampenings(), err)
+	if err != nil || !bytes.Equal(s.Snapshot(), w.st.Snapshot()) || s.Attributes.DueAt() != w.now+31 {
+		t.Fatalf("%v, %v", s.Attributes.Dampenings(), err)
+	}
+	want := []api.AttributeChange{{Node: "lnx1", Value: "0"}, {Node: "lnx2", Delete: true}}
+	if diff := diffFields(want, s.Attributes.Dampenings()[0].Waiting); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 	for _, q := range []Dampen{{"a b", 1}, {"a", -1}, {"a", api.MaxDampening + 1}} {
 		if got := s.Attributes.dampen(q); got != api.ResultInvalid {
@@ -133,23 +136,40 @@ func TestDampen_WhatWaits(t *testing.T) {
 		q.Dampened = true
 		return orders(q)
 	}
-	const waiting = "1031 [{{pingd 30} [{lnx1 1 false}] 1031}]"
+	type schedule struct {
+		dueAt int64
+		all   []api.Dampening
+	}
+	pingd := api.Dampen{Name: "pingd", Seconds: 30}
+	waitsUntil := func(due int64) schedule {
+		return schedule{dueAt: due, all: []api.Dampening{
+			{Dampen: pingd, Waiting: []api.AttributeChange{{Node: "lnx1", Value: "1"}}, DueAt: due},
+		}}
+	}
+	waiting, idle := waitsUntil(1031), schedule{all: []api.Dampening{{Dampen: pingd}}}
 	one := story(delay("pingd", 30), sets("lnx1", "pingd"), later(5))
 	two := story(one, sets("lnx2", "pingd"), later(5))
-	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.st.Attributes.DueAt(), w.st.Attributes.Dampenings()) },
-		[]rule{
-			{"a change", one, waiting},
-			{"not after its time", story(one, later(26)), "0 [{{pingd 30} [] 0}]"},
-			{"a lasting value is separate", story(one, orders(setting("lnx1", "pingd", "2", api.Forever))), waiting},
-			{"a person prolongs nothing", story(two, orders(setting("lnx2", "pingd", "2", api.UntilReboot))),
-				"1036 [{{pingd 30} [{lnx1 1 false}] 1036}]"},
-			{"an agent that takes its change back does", story(two, func(w *world) { w.pings("lnx2", "") }),
-				"1041 [{{pingd 30} [{lnx1 1 false}] 1041}]"},
-			{"a person confirms it", story(one, orders(setting("lnx1", "pingd", "1", api.UntilReboot))),
-				"0 [{{pingd 30} [] 0}]"},
-			{"each name has its time", story(one, delay("a", 60), sets("lnx2", "a")),
-				"1031 [{{a 60} [{lnx2 1 false}] 1066} {{pingd 30} [{lnx1 1 false}] 1031}]"},
-		})
+	checkFields(t, func(w *world) schedule {
+		return schedule{dueAt: w.st.Attributes.DueAt(), all: w.st.Attributes.Dampenings()}
+	}, []ruleOf[schedule]{
+		{"a change", one, waiting},
+		{"not after its time", story(one, later(26)), idle},
+		{"a lasting value is separate", story(one, orders(setting("lnx1", "pingd", "2", api.Forever))), waiting},
+		{"a person prolongs nothing", story(two, orders(setting("lnx2", "pingd", "2", api.UntilReboot))),
+			waitsUntil(1036)},
+		{"an agent that takes its change back does", story(two, func(w *world) { w.pings("lnx2", "") }),
+			waitsUntil(1041)},
+		{"a person confirms it", story(one, orders(setting("lnx1", "pingd", "1", api.UntilReboot))),
+			idle},
+		{"each name has its time", story(one, delay("a", 60), sets("lnx2", "a")),
+			schedule{dueAt: 1031, all: []api.Dampening{
+				{
+					Dampen:  api.Dampen{Name: "a", Seconds: 60},
+					Waiting: []api.AttributeChange{{Node: "lnx2", Value: "1"}}, DueAt: 1066,
+				},
+				waiting.all[0],
+			}}},
+	})
 }
 
 func TestDampen_Limits(t *testing.T) {

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"strings"
 	"testing"
 
@@ -44,18 +43,36 @@ func TestHardRecovery_WhenFencingHelps(t *testing.T) {
 }
 
 func TestHardRecovery_Fencing(t *testing.T) {
-	const stopping = "web stopping on 1; = Failure, lost true, failures 1, barred [] false | "
-	const failing = webRuns + ", lost true, failures 1, barred "
 	stopFails := story(asks("stop", 0), offersFencing(ReportDone))
 	fails := story(recovers(recoverFence), offersFencing(ReportCheckFailed))
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprintf("%v, lost %t, failures %d, barred %v %t", w, w.st.OwnerLost(w.web), w.web.Failures,
-			w.web.BarredNodes(w.now), strings.Contains(w.said(), "fenced again"))
-	}, []rule{
-		{"a stop", stopFails, stopping + "stop of service:web failed: hardrecovery is set: lnx1 is fenced"},
-		{"a check", fails, failing + "[] false | check of service:web failed: recovery policy fence: lnx1 is fenced"},
+	type outcome struct {
+		world     string
+		lost      bool
+		failures  uint32
+		barred    nodeIDs
+		saysAgain bool
+	}
+	// logs runs a step, and demands a text for the log or for "haobox why".
+	logs := func(do step, text string) step {
+		return func(w *world) {
+			do(w)
+			if !strings.Contains(w.said(), text) {
+				t.Errorf("no %q in\n%s", text, w.said())
+			}
+		}
+	}
+	checkFields(t, func(w *world) outcome {
+		return outcome{
+			world: w.String(), lost: w.st.OwnerLost(w.web), failures: w.web.Failures, barred: w.web.BarredNodes(w.now),
+			saysAgain: strings.Contains(w.said(), "fenced again"),
+		}
+	}, []ruleOf[outcome]{
+		{"a stop", logs(stopFails, "stop of service:web failed: hardrecovery is set: lnx1 is fenced"),
+			outcome{world: "web stopping on 1; = Failure", lost: true, failures: 1}},
+		{"a check", logs(fails, "check of service:web failed: recovery policy fence: lnx1 is fenced"),
+			outcome{world: webRuns, lost: true, failures: 1}},
 		{"the second time", story(func(w *world) { w.web.NoteFencing(record.Event{Now: w.now}) }, fails),
-			failing + "[1] true"},
+			outcome{world: webRuns, lost: true, failures: 1, barred: nodeIDs{1}, saysAgain: true}},
 	})
 }
 

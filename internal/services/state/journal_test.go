@@ -53,16 +53,23 @@ func TestJournal_WhoHearsOfAChange(t *testing.T) {
 
 func TestJournal_FailingSensorIsQuiet(t *testing.T) {
 	failing := func(w *world) { w.web.FailureReason = "no answer" }
-	checkAnswers(t, func(w *world) any {
+	type levels struct {
+		ofWarning, ofError string
+		linesLeft          int
+	}
+	checkFields(t, func(w *world) levels {
 		w.st.log(0, platform.LevelWarning, w.web, "a warning")
 		w.st.log(0, platform.LevelErr, w.web, "an error")
 		logs := w.st.TakeEffects().Logs
-		return fmt.Sprint(logs[0].Level, " ", logs[1].Level, " ", w.st.TakeEffects().Logs)
-	}, []rule{
-		{"but for errors", story(isSensor, failing, isStopped), "DEBUG ERROR []"},
-		{"another service is not", story(failing, isStopped), "WARN ERROR []"},
-		{"nor one that has not failed", story(isSensor, isStopped), "WARN ERROR []"},
-		{"nor one that runs", story(isSensor, failing), "WARN ERROR []"},
+		return levels{
+			ofWarning: logs[0].Level.String(), ofError: logs[1].Level.String(),
+			linesLeft: len(w.st.TakeEffects().Logs),
+		}
+	}, []ruleOf[levels]{
+		{"but for errors", story(isSensor, failing, isStopped), levels{ofWarning: "DEBUG", ofError: "ERROR"}},
+		{"another service is not", story(failing, isStopped), levels{ofWarning: "WARN", ofError: "ERROR"}},
+		{"nor one that has not failed", story(isSensor, isStopped), levels{ofWarning: "WARN", ofError: "ERROR"}},
+		{"nor one that runs", story(isSensor, failing), levels{ofWarning: "WARN", ofError: "ERROR"}},
 	})
 }
 

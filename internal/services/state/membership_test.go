@@ -359,12 +359,14 @@ func TestNodes_TransientAttributes(t *testing.T) {
 // An appointer that may have booted must wait for its successor like any other node.
 func TestNodes_AppointerJoins(t *testing.T) {
 	newProcess := func(w *world) { w.st.Node(1).JoinSerial = 0 }
-	checkAnswers(t, func(w *world) any { return w.web.Appointment }, []rule{
-		{"with the same process", story(successorIs(2), joins(1, JoinMsg{})), "{2 1 true}"},
-		{"with a new one", story(successorIs(2), newProcess, joins(1, JoinMsg{})), "{2 0 true}"},
+	checkFields(t, func(w *world) record.Appointment { return w.web.Appointment }, []ruleOf[record.Appointment]{
+		{"with the same process", story(successorIs(2), joins(1, JoinMsg{})),
+			record.Appointment{Successor: 2, AppointedBy: 1, Revoked: true}},
+		{"with a new one", story(successorIs(2), newProcess, joins(1, JoinMsg{})),
+			record.Appointment{Successor: 2, Revoked: true}},
 		{"that still runs the service",
 			story(successorIs(2), newProcess, joins(1, JoinMsg{Running: []string{"service:web"}})),
-			"{2 1 true}"},
+			record.Appointment{Successor: 2, AppointedBy: 1, Revoked: true}},
 	})
 }
 

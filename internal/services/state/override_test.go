@@ -3,7 +3,6 @@ package state
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -117,50 +116,84 @@ func TestOverride_WhatIsSaved(t *testing.T) {
 		w.from(3, ConfigMsg{&p}.Encode)
 	}
 	forgotten := story(isRemoved, func(w *world) { w.st.out.SettingsChanged = true; w.st.overrides.forgetRemoved() })
-	const web, enabled = "service:web", "[service:web disabled false 1000]"
-	checkAnswers(t, func(w *world) any {
+	const web = "service:web"
+	enabled := Settings{{Name: web, What: SettingDisabled, On: false, MadeAt: 1000}}
+	checkFields(t, func(w *world) (saved Settings) {
 		if !w.st.out.SettingsChanged {
-			return "nothing"
+			return nil
 		}
-		var all []string
+		if len(w.st.Settings) == 0 {
+			t.Error("an empty list of settings is saved")
+		}
 		for _, c := range w.st.Settings {
-			all = append(all, strings.TrimSpace(fmt.Sprintln(c.Name, c.What, c.On, c.MadeAt, c.By)))
+			saved = append(saved, Setting{Name: c.Name, What: c.What, On: c.On, MadeAt: c.MadeAt, By: c.By})
 		}
-		return all
-	}, []rule{
+		return saved
+	}, []ruleOf[Settings]{
 		{"maintenance mode and a standby", story(orders(BeginMaintenance{"alice", 2000}), orders(Standby{Node: 2})),
-			"[disarmed true 1000 alice lnx2 standby true 1000]"},
+			Settings{
+				{What: SettingMaintenance, On: true, MadeAt: 1000, By: "alice"},
+				{Name: "lnx2", What: SettingStandby, On: true, MadeAt: 1000},
+			}},
 		{"two decisions in a second", story(asks("freeze", 0), asks("unfreeze", 0)),
-			"[service:web frozen false 1001]"},
+			Settings{{Name: web, What: SettingFrozen, On: false, MadeAt: 1001}}},
 		{"a recovery policy disables", story(recovers(recoverDisable), checkFails, ends(true)),
-			"[service:web disabled true 1000]"},
+			Settings{{Name: web, What: SettingDisabled, On: true, MadeAt: 1000}}},
 		{"an enable", story(isDisabled, asks("enable", 0)), enabled},
 		{"of what runs", asks("enable", 0), enabled},
 		{"of what displaces another", story(crowdedOut, asks("enable", 0)), enabled},
-		{"of what no node may run", story(isDisabled, onStandby(1, 2, 3), asks("enable", 0)), "nothing"},
+		{"of what no node may run", story(isDisabled, onStandby(1, 2, 3), asks("enable", 0)), nil},
 
 		{"a renamed node keeps its standby", story(on("lnx2", SettingStandby), on("lnx3", SettingStandby), renamed),
-			"[lnx2 standby false 1000 lnx3 standby true 1 new standby true 1000]"},
+			Settings{
+				{Name: "lnx2", What: SettingStandby, On: false, MadeAt: 1000},
+				{Name: "lnx3", What: SettingStandby, On: true, MadeAt: 1},
+				{Name: "new", What: SettingStandby, On: true, MadeAt: 1000},
+			}},
 		{"whatever the new name had", story(on("lnx2", SettingStandby),
 			hasSettings(chosen("new", SettingStandby, false, 5000)), renamed),
-			"[lnx2 standby false 1000 new standby true 5001]"},
+			Settings{
+				{Name: "lnx2", What: SettingStandby, On: false, MadeAt: 1000},
+				{Name: "new", What: SettingStandby, On: true, MadeAt: 5001},
+			}},
 		{"its attributes", story(on("lnx2/a", SettingAttribute), on("/b", SettingAttribute), renamed),
-			"[/b attribute true 1 lnx2/a attribute false 1000 new/a attribute true 1000]"},
+			Settings{
+				{Name: "/b", What: SettingAttribute, On: true, MadeAt: 1},
+				{Name: "lnx2/a", What: SettingAttribute, On: false, MadeAt: 1000},
+				{Name: "new/a", What: SettingAttribute, On: true, MadeAt: 1000},
+			}},
 		{"its disabled instances", story(on("a@lnx2", SettingDisabled), on("b", SettingDisabled), renamed),
-			"[a@lnx2 disabled false 1000 a@new disabled true 1000 b disabled true 1]"},
+			Settings{
+				{Name: "a@lnx2", What: SettingDisabled, On: false, MadeAt: 1000},
+				{Name: "a@new", What: SettingDisabled, On: true, MadeAt: 1000},
+				{Name: "b", What: SettingDisabled, On: true, MadeAt: 1},
+			}},
 		{"its frozen instances", story(on("a@lnx2", SettingFrozen), renamed),
-			"[a@lnx2 frozen false 1000 a@new frozen true 1000]"},
+			Settings{
+				{Name: "a@lnx2", What: SettingFrozen, On: false, MadeAt: 1000},
+				{Name: "a@new", What: SettingFrozen, On: true, MadeAt: 1000},
+			}},
 		{"not what was taken back", story(hasSettings(chosen("lnx2", SettingStandby, false, 1)), renamed),
-			"[lnx2 standby false 1]"},
+			Settings{{Name: "lnx2", What: SettingStandby, On: false, MadeAt: 1}}},
 		{"nor what only has such a name",
 			story(on("a@lnx2", SettingStandby), on("lnx2", SettingFrozen), on("lnx2/a", SettingFrozen), renamed),
-			"[a@lnx2 standby true 1 lnx2 frozen true 1 lnx2/a frozen true 1]"},
+			Settings{
+				{Name: "a@lnx2", What: SettingStandby, On: true, MadeAt: 1},
+				{Name: "lnx2", What: SettingFrozen, On: true, MadeAt: 1},
+				{Name: "lnx2/a", What: SettingFrozen, On: true, MadeAt: 1},
+			}},
 
-		{"a service keeps its settings", story(on(web, SettingFrozen), reconfigured), "[service:web frozen true 1]"},
-		{"unless it is removed", story(on(web, SettingFrozen), forgotten), "[service:web frozen false 1000]"},
-		{"they are taken back once", story(off(web, SettingFrozen, 9), forgotten), "[service:web frozen false 991]"},
+		{"a service keeps its settings", story(on(web, SettingFrozen), reconfigured),
+			Settings{{Name: web, What: SettingFrozen, On: true, MadeAt: 1}}},
+		{"unless it is removed", story(on(web, SettingFrozen), forgotten),
+			Settings{{Name: web, What: SettingFrozen, On: false, MadeAt: 1000}}},
+		{"they are taken back once", story(off(web, SettingFrozen, 9), forgotten),
+			Settings{{Name: web, What: SettingFrozen, On: false, MadeAt: 991}}},
 		{"those of its data stay", story(on(web, SettingPair), on(web, SettingPosition), forgotten),
-			"[service:web pair true 1 service:web position true 1]"},
+			Settings{
+				{Name: web, What: SettingPair, On: true, MadeAt: 1},
+				{Name: web, What: SettingPosition, On: true, MadeAt: 1},
+			}},
 	})
 }
 

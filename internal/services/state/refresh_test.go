@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -9,39 +8,43 @@ import (
 )
 
 func TestRefresh_WhoIsAsked(t *testing.T) {
-	const all, withInstances = "web[1 2 3]", "web[1 2 3]dns@lnx1[1]dns@lnx2[2]dns@lnx3[3]"
+	// asked has, for each service that is being refreshed, the nodes whose answers are awaited.
+	type asked = map[string]nodeIDs
+	all := asked{"web": {1, 2, 3}}
+	withInstances := asked{"web": {1, 2, 3}, "dns@lnx1": {1}, "dns@lnx2": {2}, "dns@lnx3": {3}}
 	role, preview := story(dnsEverywhere, hasScoredRole), orders(Preview{})
-	checkAnswers(t, func(w *world) any {
-		text := ""
+	checkFields(t, func(w *world) asked {
+		got := asked{}
 		for _, r := range w.st.OrderedRecords() {
 			if r.Refresh.Phase != record.NoRefresh {
-				text += fmt.Sprint(r.ShortName(), r.PendingProbes)
+				got[r.ShortName()] = r.PendingProbes
 			}
 		}
-		return text
-	}, []rule{
+		return got
+	}, []ruleOf[asked]{
 		{"all nodes", story(another("app", 2, needsWeb), isRefreshed), all},
-		{"that work", story(notJoined(2), isRefreshed), "web[1 3]"},
-		{"and stay", story(isRefreshed, nodeLeft(2)), "web[1 3]"},
+		{"that work", story(notJoined(2), isRefreshed), asked{"web": {1, 3}}},
+		{"and stay", story(isRefreshed, nodeLeft(2)), asked{"web": {1, 3}}},
 		{"a role with its instances", story(role, isRefreshed), withInstances},
 		{"an instance with its role", story(role, about("dns@lnx2", isRefreshed)), withInstances},
-		{"disabled", story(isDisabled, isRefreshed), ""},
-		{"failed", story(isFailed, isRefreshed), ""},
-		{"removed", story(inMaintenance, isRemoved, preview), ""},
-		{"a sensor", story(isSensor, isRefreshed), ""},
-		{"a busy one", story(isSensor, isBusy, isRefreshed), ""},
-		{"a task comes first", story(isBusy, isRefreshed), "web[]"},
-		{"and may disable it", story(asks("disable", 0), isRefreshed, ends(true)), ""},
-		{"fencing comes first", story(isLost, isRefreshed), "web[]"},
-		{"so does a new view", story(func(w *world) { w.view.Members = members(1, 3) }, isRefreshed), "web[]"},
-		{"an undecided one waits", story(isUndecided, later(8)), "web[]"},
+		{"disabled", story(isDisabled, isRefreshed), nil},
+		{"failed", story(isFailed, isRefreshed), nil},
+		{"removed", story(inMaintenance, isRemoved, preview), nil},
+		{"a sensor", story(isSensor, isRefreshed), nil},
+		{"a busy one", story(isSensor, isBusy, isRefreshed), nil},
+		{"a task comes first", story(isBusy, isRefreshed), asked{"web": {}}},
+		{"and may disable it", story(asks("disable", 0), isRefreshed, ends(true)), nil},
+		{"fencing comes first", story(isLost, isRefreshed), asked{"web": {}}},
+		{"so does a new view", story(func(w *world) { w.view.Members = members(1, 3) }, isRefreshed),
+			asked{"web": {}}},
+		{"an undecided one waits", story(isUndecided, later(8)), asked{"web": {}}},
 		{"until its time", story(isUndecided, later(9)), all},
 		{"or a node comes", story(isUndecided, node2Comes), all},
 		{"after maintenance", story(another("app", 2, isFrozen), inMaintenance, orders(EndMaintenance{})), all},
 		{"a preview", story(inMaintenance, preview), all},
-		{"only in maintenance", preview, ""},
-		{"not during a task", story(inMaintenance, isBusy, preview), ""},
-		{"not instead of a refresh", story(inMaintenance, isUndecided, preview), "web[]"},
+		{"only in maintenance", preview, nil},
+		{"not during a task", story(inMaintenance, isBusy, preview), nil},
+		{"not instead of a refresh", story(inMaintenance, isUndecided, preview), asked{"web": {}}},
 	})
 }
 

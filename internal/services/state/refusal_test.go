@@ -89,19 +89,18 @@ func TestRefusal_ForceLeavesNothingBehind(t *testing.T) {
 			confirmed: w.st.out.Confirmed, reason: w.web.FailureReason, failedOn: w.web.FailedOn,
 			told: strings.Contains(w.said(), "an administrator has confirmed"),
 		}
-	},
-		[]ruleOf[traces]{{"after another failed stop",
-			story(isFailed, orders(Disable{Service: "service:web", Force: true}),
-				reports(ReportDone, ReportMsg{Reason: "busy"})),
-			traces{confirmed: []ConfirmedStop{{Service: "service:web", Node: 1}}, told: true}}})
+	}, []ruleOf[traces]{{
+		"after another failed stop",
+		story(isFailed, orders(Disable{Service: "service:web", Force: true}),
+			reports(ReportDone, ReportMsg{Reason: "busy"})),
+		traces{confirmed: []ConfirmedStop{{Service: "service:web", Node: 1}}, told: true},
+	}})
 }
 
 // The nodes send a report about a safe node for as long as it is news.
 func TestAcceptsSafe_OnlyNews(t *testing.T) {
 	left, off := SafeMsg{Node: 2, Ring: 99, Left: true}, SafeMsg{Node: 2, Ring: 99}
-	type accepted struct {
-		left, off bool
-	}
+	type accepted struct{ left, off bool }
 	checkFields(t, func(w *world) accepted {
 		return accepted{left: w.st.AcceptsSafe(left), off: w.st.AcceptsSafe(off)}
 	}, []ruleOf[accepted]{

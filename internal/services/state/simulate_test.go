@@ -35,11 +35,15 @@ func imagine(t *testing.T, services string) *State {
 // same node will be promoted. It makes no difference whose check has found the failure.
 func TestNotice_Recovery(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ mode, failed, want string }{
-		{"hard", "service:fs@n2", "[n2] []"},
-		{"hard", "service:db", "[n2] []"},
-		{"ordered", "service:fs@n2", "[n2] [n2]"},
-		{"ordered", "service:db", "[n2] [n2]"},
+	type notice struct{ demote, promote names }
+	for _, tc := range []struct {
+		mode, failed string
+		want         notice
+	}{
+		{"hard", "service:fs@n2", notice{demote: names{"n2"}}},
+		{"hard", "service:db", notice{demote: names{"n2"}}},
+		{"ordered", "service:fs@n2", notice{demote: names{"n2"}, promote: names{"n2"}}},
+		{"ordered", "service:db", notice{demote: names{"n2"}, promote: names{"n2"}}},
 	} {
 		s := imagine(t, `<service name="fs" copies="all"><ocf name="pg" agent="heartbeat:pgsqlms"/></service>
 <service name="db" depend_mode="`+tc.mode+`"><promote service="fs"/></service>`)
@@ -49,14 +53,14 @@ func TestNotice_Recovery(t *testing.T) {
 		if _, err := s.Apply(s.Node(2).Process(), view, failed.Encode(at(1000))); err != nil {
 			t.Fatal(err)
 		}
-		got := "no notice"
+		var got notice
 		for _, n := range s.out.Notices {
 			if n.Operation == "demote" {
-				got = fmt.Sprint(n.Demote, n.Promote)
+				got = notice{demote: n.Demote, promote: n.Promote}
 			}
 		}
-		if got != tc.want {
-			t.Errorf("%s, and %s fails: got %s, want %s", tc.mode, tc.failed, got, tc.want)
+		if diff := diffFields(tc.want, got); diff != "" {
+			t.Errorf("%s, and %s fails (-want +got):\n%s", tc.mode, tc.failed, diff)
 		}
 	}
 }
@@ -158,9 +162,17 @@ func TestRename(t *testing.T) {
 	s.applyConfig(&next)
 	s.overrides.mergeSettings(saved)
 	site, _ := s.Attributes.Value(2, "site")
-	got := fmt.Sprintln(s.Node(2).Standby, site, s.Records["service:fs@x2"].State,
-		s.Settings.Pair("service:fs").Primary, s.Settings.Get(SettingStandby, "n2").On)
-	if want := "true east disabled x2 false\n"; got != want {
-		t.Errorf("got %swant %s", got, want)
+	type kept struct {
+		standby, oldNameOnStandby bool
+		site, primary             string
+		instance                  api.ServiceState
+	}
+	got := kept{
+		standby: s.Node(2).Standby, oldNameOnStandby: s.Settings.Get(SettingStandby, "n2").On, site: site,
+		primary: s.Settings.Pair("service:fs").Primary, instance: s.Records["service:fs@x2"].State,
+	}
+	want := kept{standby: true, site: "east", primary: "x2", instance: api.ServiceDisabled}
+	if diff := diffFields(want, got); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
