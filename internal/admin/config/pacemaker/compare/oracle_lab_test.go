@@ -86,6 +86,10 @@ func TestOracle(t *testing.T) {
 	}
 }
 
+func (b *batch) name() string {
+	return fmt.Sprintf("%d-%d", b.stories[0].seed, b.stories[len(b.stories)-1].seed)
+}
+
 func (b *batch) underPacemaker(t *testing.T, files string) []scene {
 	if trace, err := os.ReadFile(files + "/acts"); err == nil {
 		w, rest := newWorld(nil), strings.Split(string(trace), "\n\n")

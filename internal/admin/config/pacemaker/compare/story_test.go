@@ -255,10 +255,6 @@ type batch struct {
 	imported *convert.Result
 }
 
-func (b *batch) name() string {
-	return fmt.Sprintf("%d-%d", b.stories[0].seed, b.stories[len(b.stories)-1].seed)
-}
-
 // batches returns the stories of the flags. usual is their number unless a flag gives it.
 func batches(t *testing.T, usual uint64, options convert.Options) (all []*batch) {
 	if *seeds > 0 {
