@@ -2,47 +2,55 @@ package config
 
 import (
 	"fmt"
-	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 func TestSites(t *testing.T) {
 	t.Parallel()
-	// Each node is SITE@SYSTEM, and the sites that are not named have brackets.
-	for nodes, want := range map[string]string{
-		"A@x B@y A@z": "A: n1 n3; B: n2",
-		"@x @y @x":    "(x): n1 n3; (y): n2",
-		"@x A@x @y":   "A: n1 n2; (y): n3",
-		"A@x B@x @x":  "A: n1; B: n2; (x): n3",
-		"A@x,y @x,y":  "A: n1; (x,y): n2", // It may run on the other member of the SSI cluster.
-		"A@ @ B@":     "A: n1; B: n3",
+	type node struct{ site, system string }
+	type site struct {
+		Name  string
+		Named bool
+		Nodes []string
+	}
+	named := func(name string, nodes ...string) site { return site{Name: name, Named: true, Nodes: nodes} }
+	unnamed := func(name string, nodes ...string) site { return site{Name: name, Nodes: nodes} }
+	for _, tc := range []struct {
+		nodes []node
+		want  []site
+	}{
+		{[]node{{"A", "x"}, {"B", "y"}, {"A", "z"}}, []site{named("A", "n1", "n3"), named("B", "n2")}},
+		{[]node{{"", "x"}, {"", "y"}, {"", "x"}}, []site{unnamed("x", "n1", "n3"), unnamed("y", "n2")}},
+		{[]node{{"", "x"}, {"A", "x"}, {"", "y"}}, []site{named("A", "n1", "n2"), unnamed("y", "n3")}},
+		{[]node{{"A", "x"}, {"B", "x"}, {"", "x"}}, []site{named("A", "n1"), named("B", "n2"), unnamed("x", "n3")}},
+		// It may run on the other member of the SSI cluster.
+		{[]node{{"A", "x,y"}, {"", "x,y"}}, []site{named("A", "n1"), unnamed("x,y", "n2")}},
+		{[]node{{"A", ""}, {"", ""}, {"B", ""}}, []site{named("A", "n1"), named("B", "n3")}},
 	} {
 		root := xmldoc.NewElement("cluster")
 		root.Append(xmldoc.NewElement("fencedevices")).
 			Append(xmldoc.NewElement("fencedevice", "name", "z", "agent", AgentZVMIP))
 		list := root.Append(xmldoc.NewElement("clusternodes"))
-		for i, word := range strings.Fields(nodes) {
-			site, system, _ := strings.Cut(word, "@")
+		for i, given := range tc.nodes {
 			n := list.Append(xmldoc.NewElement("clusternode", "name", fmt.Sprint("n", i+1)))
-			n.Append(xmldoc.NewElement("attribute", "name", SiteAttribute, "value", site))
+			n.Append(xmldoc.NewElement("attribute", "name", SiteAttribute, "value", given.site))
 			n.Append(xmldoc.NewElement("fence")).Append(xmldoc.NewElement("method", "name", "m")).
-				Append(xmldoc.NewElement("device", "name", "z", "ip", system))
+				Append(xmldoc.NewElement("device", "name", "z", "ip", given.system))
 		}
-		var all []string
+		var got []site
 		for _, s := range Decode(xmldoc.New(Path, root)).Sites() {
-			words := []string{"(" + s.Name + "):"}
-			if s.Named {
-				words[0] = s.Name + ":"
-			}
+			found := site{Name: s.Name, Named: s.Named}
 			for _, n := range s.Nodes {
-				words = append(words, n.Name)
+				found.Nodes = append(found.Nodes, n.Name)
 			}
-			all = append(all, strings.Join(words, " "))
+			got = append(got, found)
 		}
-		if got := strings.Join(all, "; "); got != want {
-			t.Errorf("%s: got %q, want %q", nodes, got, want)
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%+v (-want +got):\n%s", tc.nodes, diff)
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -29,7 +30,7 @@ type lab struct {
 	nodes   map[cluster.NodeID]*node
 	level   slog.Level
 	attempt func(by, victim cluster.NodeID) (off bool, took time.Duration)
-	fenced  []string
+	fenced  []fencedNode
 	nojoin  bool                                // daemons do not join the domain
 	on      map[cluster.NodeID]bool             // machines that have power, for looks
 	domain  map[cluster.NodeID][]cluster.NodeID // what the engine keeps of Core.Domain
@@ -42,6 +43,9 @@ type lab struct {
 	record   strings.Builder
 	recorded *node
 }
+
+// fencedNode says which node has been fenced, and by which.
+type fencedNode struct{ victim, by cluster.NodeID }
 
 // node is a node and its fence daemon, with the world of that.
 type node struct {
@@ -239,7 +243,7 @@ func (n *node) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 			ended(method.Ended{Exit: 1})
 		default:
 			n.tell(". %s switches %s off", a.Agent, a.Victim)
-			l.fenced = append(l.fenced, fmt.Sprintf("%d by %d", victim, n.id))
+			l.fenced = append(l.fenced, fencedNode{victim: victim, by: n.id})
 			l.on[victim] = l.on[victim] && !strings.Contains(string(a.Stdin), "action=off\n")
 			l.sim.Thaw(victim)
 			l.sim.Crash(victim)
@@ -328,7 +332,7 @@ func (l *lab) crash(id cluster.NodeID) {
 
 func (l *lab) run(d time.Duration) { l.sim.Run(d) }
 
-// state returns what a node knows of all nodes: "1:member 2:off".
+// state returns what a node knows of all nodes, for the transcript of a scenario: "1:member 2:off".
 func (l *lab) state(id cluster.NodeID) string {
 	var out []string
 	for _, v := range l.nodes[id].Core().Nodes() {
@@ -337,17 +341,23 @@ func (l *lab) state(id cluster.NodeID) string {
 	return strings.Join(out, " ")
 }
 
-func (l *lab) want(id cluster.NodeID, state string) {
+// nodeStates is what one node knows of all nodes.
+type nodeStates map[cluster.NodeID]api.FenceState
+
+// want fails the test unless a node knows these states, and lists the nodes in the order of their IDs.
+func (l *lab) want(id cluster.NodeID, want nodeStates) {
 	l.t.Helper()
-	if got := l.state(id); got != state {
-		l.t.Errorf("node %d knows %q, want %q\n%s", id, got, state, strings.Join(l.nodes[id].log, "\n"))
+	got := l.nodes[id].Core().Nodes()
+	matches := func(n api.FenceNode, wanted cluster.NodeID) bool { return n.ID == wanted && n.State == want[wanted] }
+	if !slices.EqualFunc(got, slices.Sorted(maps.Keys(want)), matches) {
+		l.t.Errorf("node %d knows %q, want %v\n%s", id, l.state(id), want, strings.Join(l.nodes[id].log, "\n"))
 	}
 }
 
-func (l *lab) wantFenced(want ...string) {
+func (l *lab) wantFenced(want ...fencedNode) {
 	l.t.Helper()
 	if !slices.Equal(l.fenced, want) {
-		l.t.Errorf("fenced %v, want %v", l.fenced, want)
+		l.t.Errorf("fenced %+v, want %+v", l.fenced, want)
 	}
 }
 
@@ -356,11 +366,11 @@ func TestCore_TwoNodes(t *testing.T) {
 	l := newLab(t, 2)
 	l.boot(1, 2)
 	l.run(20 * time.Second)
-	l.want(1, "1:member 2:member")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeMember})
 	l.crash(1)
 	l.run(20 * time.Second)
-	l.want(2, "1:off 2:member")
-	l.wantFenced("1 by 2")
+	l.want(2, nodeStates{1: api.NodeOff, 2: api.NodeMember})
+	l.wantFenced(fencedNode{victim: 1, by: 2})
 }
 
 func TestCore_Startup(t *testing.T) {
@@ -368,17 +378,19 @@ func TestCore_Startup(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(c *fencing.Config)
-		fenced []string
-		state  string
+		fenced []fencedNode
+		state  nodeStates
 	}{
-		{"a node that is off is not fenced", func(*fencing.Config) {}, nil, "1:member 2:member 3:off"},
-		{"not with clean_start", func(c *fencing.Config) { c.CleanStart = true }, nil, "1:member 2:member 3:unknown"},
+		{"a node that is off is not fenced", func(*fencing.Config) {}, nil,
+			nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeOff}},
+		{"not with clean_start", func(c *fencing.Config) { c.CleanStart = true }, nil,
+			nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeUnknown}},
 		{"not without a method with skip_undefined", func(c *fencing.Config) {
 			c.SkipUndefined = true
 			c.Nodes[2].HasMethods = false
-		}, nil, "1:member 2:member 3:unknown"},
+		}, nil, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeUnknown}},
 		{"never with a delay of -1", func(c *fencing.Config) { c.PostJoinDelay = fencing.Forever }, nil,
-			"1:unknown 2:unknown 3:victim"},
+			nodeStates{1: api.NodeUnknown, 2: api.NodeUnknown, 3: api.NodeVictim}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -407,10 +419,10 @@ func TestCore_LateStart(t *testing.T) {
 						nodes, token, late, corosync), func(t *testing.T) {
 						t.Parallel()
 						l := newLabToken(t, nodes, token)
-						want := ""
+						want := nodeStates{}
 						for id := cluster.NodeID(1); int(id) <= nodes; id++ {
 							l.on[id] = true
-							want = strings.TrimSpace(fmt.Sprintf("%s %d:member", want, id))
+							want[id] = api.NodeMember
 							l.sim.After(time.Duration(id-1)*late, func() { l.boot(id) })
 							if corosync {
 								l.sim.Start(id)
@@ -434,10 +446,10 @@ func TestCore_StartedAlone(t *testing.T) {
 	l := newLab(t, 2)
 	l.boot(1)
 	l.run(time.Minute)
-	l.want(1, "1:unknown 2:victim")
+	l.want(1, nodeStates{1: api.NodeUnknown, 2: api.NodeVictim})
 	l.alone(1)
 	l.run(time.Minute)
-	l.want(1, "1:member 2:off")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeOff})
 	l.wantFenced()
 
 	l = newLab(t, 2)
@@ -445,7 +457,7 @@ func TestCore_StartedAlone(t *testing.T) {
 	l.boot(1)
 	l.alone(1)
 	l.run(5 * time.Minute)
-	l.want(1, "1:unknown 2:victim")
+	l.want(1, nodeStates{1: api.NodeUnknown, 2: api.NodeVictim})
 	l.wantFenced()
 	if log := strings.Join(l.nodes[1].log,
 		"\n"); strings.Count(log, "CNODE2 has not joined the cluster, and services are waiting for it; it is on: "+
@@ -454,7 +466,7 @@ func TestCore_StartedAlone(t *testing.T) {
 	}
 	l.nodes[1].Step(fencing.ExternalFence{Node: 2, Ring: l.nodes[1].Core().Nodes()[1].Ring})
 	l.run(time.Minute)
-	l.want(1, "1:member 2:off")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeOff})
 }
 
 // TestCore_NewDaemonKnowsVictims: the last fenced is restarted while the other node
@@ -468,7 +480,7 @@ func TestCore_NewDaemonKnowsVictims(t *testing.T) {
 	l.attempt = func(by, victim cluster.NodeID) (off bool, took time.Duration) { return false, time.Second }
 	l.sim.Freeze(2)
 	l.run(20 * time.Second)
-	l.want(1, "1:member 2:victim")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeVictim})
 	for range 2 {
 		l.sim.Kill(l.nodes[1].engine)
 		l.nodes[1].exit = true
@@ -477,8 +489,8 @@ func TestCore_NewDaemonKnowsVictims(t *testing.T) {
 	}
 	l.attempt = func(by, victim cluster.NodeID) (off bool, took time.Duration) { return true, time.Second }
 	l.run(time.Minute)
-	l.wantFenced("2 by 1")
-	l.want(1, "1:member 2:off")
+	l.wantFenced(fencedNode{victim: 2, by: 1})
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeOff})
 }
 
 // TestCore_Stranger: corosync of the other node can be reached and never joins, as with
@@ -490,7 +502,7 @@ func TestCore_Stranger(t *testing.T) {
 	l.boot(1)
 	l.alone(1)
 	l.run(5 * time.Minute)
-	l.want(1, "1:unknown 2:victim")
+	l.want(1, nodeStates{1: api.NodeUnknown, 2: api.NodeVictim})
 	l.wantFenced()
 	if log := strings.Join(l.nodes[1].log,
 		"\n"); strings.Count(log,
@@ -509,10 +521,10 @@ func TestCore_LateJoinerFencesNobody(t *testing.T) {
 	l.cfg.CleanStart = false
 	l.nodes[2].Step(fencing.Leave{})
 	l.run(5 * time.Second)
-	l.want(1, "1:member 2:left 3:unknown")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeLeft, 3: api.NodeUnknown})
 	l.nodes[2].Step(fencing.Join{})
 	l.run(30 * time.Second)
-	l.want(1, "1:member 2:member 3:unknown")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeUnknown})
 	l.wantFenced()
 }
 
@@ -533,7 +545,7 @@ func TestCore_Modified(t *testing.T) {
 	l.run(5500 * time.Millisecond)
 	l.wantFenced()
 	l.run(20 * time.Second)
-	l.wantFenced("4 by 1")
+	l.wantFenced(fencedNode{victim: 4, by: 1})
 	if log := strings.Join(l.nodes[1].log,
 		"\n"); !strings.Contains(log, "CNODE4 not a cluster member after 6 sec post_join_delay (modified)") ||
 		!strings.Contains(log, "delay of 6s leaves 1 victims") {
@@ -556,9 +568,9 @@ func TestCore_NextMaster(t *testing.T) {
 	}
 	l.crash(1)
 	l.run(30 * time.Second)
-	slices.Sort(l.fenced)
-	l.wantFenced("1 by 2", "5 by 2")
-	l.want(3, "1:off 2:member 3:member 4:member 5:off")
+	slices.SortFunc(l.fenced, func(a, b fencedNode) int { return int(a.victim) - int(b.victim) })
+	l.wantFenced(fencedNode{victim: 1, by: 2}, fencedNode{victim: 5, by: 2})
+	l.want(3, nodeStates{1: api.NodeOff, 2: api.NodeMember, 3: api.NodeMember, 4: api.NodeMember, 5: api.NodeOff})
 }
 
 // TestCore_DaemonKilled: the daemon of the master is killed; it comes back
@@ -574,11 +586,11 @@ func TestCore_DaemonKilled(t *testing.T) {
 	l.sim.Kill(l.nodes[1].engine)
 	l.nodes[1].exit = true
 	l.run(time.Second)
-	l.want(2, "1:victim 2:member 3:victim")
+	l.want(2, nodeStates{1: api.NodeVictim, 2: api.NodeMember, 3: api.NodeVictim})
 	l.daemon(1)
 	l.run(20 * time.Second)
-	l.wantFenced("3 by 2")
-	l.want(2, "1:member 2:member 3:off")
+	l.wantFenced(fencedNode{victim: 3, by: 2})
+	l.want(2, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeOff})
 	if len(l.nodes[2].killed) > 0 {
 		t.Errorf("killed %v", l.nodes[2].killed)
 	}
@@ -589,7 +601,7 @@ func TestCore_DaemonKilled(t *testing.T) {
 	if !slices.Contains(l.nodes[2].killed, 1) {
 		t.Errorf("killed %v", l.nodes[2].killed)
 	}
-	l.wantFenced("3 by 2", "1 by 2")
+	l.wantFenced(fencedNode{victim: 3, by: 2}, fencedNode{victim: 1, by: 2})
 }
 
 // TestCore_Rejoin: a victim that is back before it was shot is let go.
@@ -601,10 +613,10 @@ func TestCore_Rejoin(t *testing.T) {
 	l.run(20 * time.Second)
 	l.crash(2)
 	l.run(3 * time.Second)
-	l.want(1, "1:member 2:victim 3:member")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeVictim, 3: api.NodeMember})
 	l.boot(2)
 	l.run(30 * time.Second)
-	l.want(1, "1:member 2:member 3:member")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeMember})
 	l.wantFenced()
 	if n := l.nodes[1].Core().Info().Nodes[1]; n.LastHow != api.HowMember || n.LastTime.IsZero() {
 		t.Errorf("%+v", n)
@@ -649,16 +661,16 @@ func TestCore_RejoinDuringAttempt(t *testing.T) {
 			}
 			l.boot(2)
 			l.run(tc.after)
-			l.want(1, "1:member 2:victim 3:member")
+			l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeVictim, 3: api.NodeMember})
 			if tc.off {
 				l.run(10 * time.Second)
-				l.want(3, "1:member 2:off 3:member")
-				l.wantFenced("2 by 1")
+				l.want(3, nodeStates{1: api.NodeMember, 2: api.NodeOff, 3: api.NodeMember})
+				l.wantFenced(fencedNode{victim: 2, by: 1})
 				l.boot(2)
 				tc.back = l.sim.Now() - begun + 10*time.Second
 			}
 			l.run(begun + tc.back - l.sim.Now())
-			l.want(3, "1:member 2:member 3:member")
+			l.want(3, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeMember})
 		})
 	}
 }
@@ -679,20 +691,20 @@ func TestCore_Frozen(t *testing.T) {
 	}
 	l.sim.Freeze(1)
 	l.run(10 * time.Second)
-	l.want(2, "1:victim 2:member 3:member")
+	l.want(2, nodeStates{1: api.NodeVictim, 2: api.NodeMember, 3: api.NodeMember})
 	l.sim.Thaw(1)
 	l.run(2 * time.Second)
 	if n := l.nodes[1]; !n.exit && !n.Core().Stale() || len(n.runs) > 0 {
 		t.Errorf("node 1 acts: %+v\n%s", n.Core().Info(), strings.Join(n.log, "\n"))
 	}
-	l.want(2, "1:victim 2:member 3:member")
+	l.want(2, nodeStates{1: api.NodeVictim, 2: api.NodeMember, 3: api.NodeMember})
 	if !slices.Contains(l.nodes[2].killed, 1) {
 		t.Error("node 1 was not told to end")
 	}
 	fails = false
 	l.run(60 * time.Second)
-	l.want(3, "1:off 2:member 3:member")
-	l.wantFenced("1 by 2")
+	l.want(3, nodeStates{1: api.NodeOff, 2: api.NodeMember, 3: api.NodeMember})
+	l.wantFenced(fencedNode{victim: 1, by: 2})
 }
 
 // TestCore_NoQuorum: fencing waits for quorum.
@@ -710,8 +722,8 @@ func TestCore_NoQuorum(t *testing.T) {
 	}
 	l.boot(2)
 	l.run(60 * time.Second)
-	l.wantFenced("3 by 1")
-	l.want(2, "1:member 2:member 3:off")
+	l.wantFenced(fencedNode{victim: 3, by: 1})
+	l.want(2, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeOff})
 }
 
 // TestCore_OneHopelessVictim does not hold up the others.
@@ -729,7 +741,7 @@ func TestCore_OneHopelessVictim(t *testing.T) {
 	l.crash(4)
 	l.crash(5)
 	l.run(20 * time.Second)
-	l.want(1, "1:member 2:member 3:member 4:victim 5:off")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeMember, 4: api.NodeVictim, 5: api.NodeOff})
 }
 
 // TestCore_Override: a person vouches, at any node of the domain.
@@ -751,10 +763,10 @@ func TestCore_Override(t *testing.T) {
 	l.nodes[3].Step(fencing.Ack{Name: "CNODE1"})
 	l.nodes[3].Step(fencing.Ack{Name: "CNODE"})
 	l.run(time.Second)
-	l.want(1, "1:member 2:victim 3:member")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeVictim, 3: api.NodeMember})
 	l.nodes[3].Step(fencing.Ack{Name: "cnode2"})
 	l.run(time.Second)
-	l.want(1, "1:member 2:off 3:member")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeOff, 3: api.NodeMember})
 	if log := strings.Join(l.nodes[3].log,
 		"\n"); !strings.Contains(log, "fence CNODE2 overridden by administrator intervention") {
 		t.Errorf("%s", log)
@@ -787,7 +799,7 @@ func TestCore_External(t *testing.T) {
 		l.run(5 * time.Second)
 		l.nodes[3].Step(fencing.ExternalFence{Node: 2, Ring: before})
 		l.run(time.Second)
-		l.want(1, "1:member 2:off 3:member")
+		l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeOff, 3: api.NodeMember})
 	})
 	t.Run("before its failure is noticed", func(t *testing.T) {
 		t.Parallel()
@@ -796,7 +808,7 @@ func TestCore_External(t *testing.T) {
 		l.crash(2)
 		l.nodes[3].Step(fencing.ExternalFence{Node: 2, Ring: before})
 		l.run(10 * time.Second)
-		l.want(1, "1:member 2:off 3:member")
+		l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeOff, 3: api.NodeMember})
 		l.wantFenced()
 	})
 	t.Run("of an earlier incarnation", func(t *testing.T) {
@@ -813,7 +825,7 @@ func TestCore_External(t *testing.T) {
 		l.run(10 * time.Second)
 		l.nodes[3].Step(fencing.ExternalFence{Node: 2, Ring: before})
 		l.run(5 * time.Second)
-		l.want(1, "1:member 2:victim 3:member")
+		l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeVictim, 3: api.NodeMember})
 	})
 }
 
@@ -852,8 +864,8 @@ func TestCore_TwoDomains(t *testing.T) {
 	l.alone(1)
 	l.alone(2)
 	l.run(20 * time.Second)
-	l.want(1, "1:member 2:unknown")
-	l.want(2, "1:unknown 2:member")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeUnknown})
+	l.want(2, nodeStates{1: api.NodeUnknown, 2: api.NodeMember})
 	l.sim.Heal()
 	l.run(60 * time.Second)
 	if len(l.fenced) != 1 {
@@ -871,7 +883,7 @@ func TestCore_FreshNodeDoesNotWin(t *testing.T) {
 	l.run(20 * time.Second)
 	l.crash(2)
 	l.run(20 * time.Second)
-	l.wantFenced("2 by 1")
+	l.wantFenced(fencedNode{victim: 2, by: 1})
 	l.sim.Partition([]cluster.NodeID{1})
 	l.boot(2)
 	l.run(3 * time.Second) // within its post_join_delay
@@ -880,9 +892,9 @@ func TestCore_FreshNodeDoesNotWin(t *testing.T) {
 	}
 	l.sim.Heal()
 	l.run(60 * time.Second)
-	l.wantFenced("2 by 1")
-	l.want(1, "1:member 2:member")
-	l.want(2, "1:member 2:member")
+	l.wantFenced(fencedNode{victim: 2, by: 1})
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeMember})
+	l.want(2, nodeStates{1: api.NodeMember, 2: api.NodeMember})
 }
 
 // TestCore_ResultDuringMerge: an attempt that ends in the moment in which the
@@ -907,7 +919,8 @@ func TestCore_ResultDuringMerge(t *testing.T) {
 		l.run(5*time.Second - 8*time.Millisecond + offset)
 		l.sim.Heal()
 		l.run(30 * time.Second)
-		l.want(1, "1:member 2:member 3:member 4:off 5:member")
+		l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeMember,
+			4: api.NodeOff, 5: api.NodeMember})
 		if attempts != 1 {
 			t.Errorf("offset %v: %d attempts", offset, attempts)
 		}
@@ -922,10 +935,10 @@ func TestCore_OutsideTheDomain(t *testing.T) {
 	l.run(20 * time.Second)
 	l.nodes[3].Step(fencing.Leave{})
 	l.run(time.Second)
-	l.want(1, "1:member 2:member 3:left")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeLeft})
 	l.crash(3)
 	l.run(10 * time.Second)
-	l.want(1, "1:member 2:member 3:unknown")
+	l.want(1, nodeStates{1: api.NodeMember, 2: api.NodeMember, 3: api.NodeUnknown})
 	l.wantFenced()
 }
 
@@ -936,26 +949,26 @@ func TestCore_Races(t *testing.T) {
 		name   string
 		race   fencing.Race
 		before func(l *lab)
-		fenced string
+		fenced fencedNode
 	}{
 		{"the lower node by lowest", fencing.RaceLowest, func(l *lab) { l.nodes[2].Step(fencing.Weight{Weight: 9}) },
-			"2 by 1"},
+			fencedNode{victim: 2, by: 1}},
 		{"the heavier by services", fencing.RaceServices, func(l *lab) { l.nodes[2].Step(fencing.Weight{Weight: 9}) },
-			"1 by 2"},
+			fencedNode{victim: 1, by: 2}},
 		{"a tie goes to the lower", fencing.RaceServices, func(l *lab) {
 			l.nodes[2].Step(fencing.Weight{Weight: 9})
 			l.nodes[1].Step(fencing.Weight{Weight: 9})
-		}, "2 by 1"},
+		}, fencedNode{victim: 2, by: 1}},
 		{"the master of the quorum disk", fencing.RaceQdisk, func(l *lab) {
 			l.nodes[1].Step(fencing.QuorumDisk{Master: 2})
 			l.nodes[2].Step(fencing.QuorumDisk{Master: 2})
-		}, "1 by 2"},
+		}, fencedNode{victim: 1, by: 2}},
 		{"one that does not see the disk does not matter", fencing.RaceQdisk,
-			func(l *lab) { l.nodes[2].Step(fencing.QuorumDisk{Master: 2}) }, "1 by 2"},
+			func(l *lab) { l.nodes[2].Step(fencing.QuorumDisk{Master: 2}) }, fencedNode{victim: 1, by: 2}},
 		{"two masters are none", fencing.RaceQdisk, func(l *lab) {
 			l.nodes[1].Step(fencing.QuorumDisk{Master: 1})
 			l.nodes[2].Step(fencing.QuorumDisk{Master: 2})
-		}, "2 by 1"},
+		}, fencedNode{victim: 2, by: 1}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -980,7 +993,7 @@ func TestCore_Races(t *testing.T) {
 		l.run(6 * time.Second)
 		l.wantFenced()
 		l.run(3 * time.Second)
-		l.wantFenced("1 by 2")
+		l.wantFenced(fencedNode{victim: 1, by: 2})
 		if log := strings.Join(l.nodes[2].log,
 			"\n"); !strings.Contains(log, "fence race with CNODE1 by lowest: the other side goes first, waiting 6 s") {
 			t.Errorf("%s", log)
@@ -994,6 +1007,6 @@ func TestCore_Races(t *testing.T) {
 		l.run(20 * time.Second)
 		l.sim.Partition([]cluster.NodeID{1})
 		l.run(3 * time.Minute)
-		l.wantFenced("1 by 2")
+		l.wantFenced(fencedNode{victim: 1, by: 2})
 	})
 }

@@ -136,24 +136,35 @@ func TestGrowth(t *testing.T) {
 func TestAddNode_Site(t *testing.T) {
 	t.Parallel()
 	doc := first(t, "fence_zvmip", "n1", "ip=vm1 username=HAO password=hush")
-	for i, tt := range []struct{ site, options, want string }{
-		{"B", "ip=vm2", "B [vm2]"},
-		{"B", "", "B [vm2]"},
-		{"A", "", "A [vm1]"},
-		{"", "", "A [vm1]"},
-		{"b", "", "site b differs from site B only by case"},
-		{"new york", "", `"new york" cannot be the name of a site`},
+	type place struct {
+		Site    string
+		Systems []string
+	}
+	inA, inB := place{Site: "A", Systems: []string{"vm1"}}, place{Site: "B", Systems: []string{"vm2"}}
+	for i, tt := range []struct {
+		site, options string
+		want          place
+		// refusal is how the error begins, if there is one.
+		refusal string
+	}{
+		{site: "B", options: "ip=vm2", want: inB},
+		{site: "B", want: inB},
+		{site: "A", want: inA},
+		{want: inA},
+		{site: "b", refusal: "site b differs from site B only by case"},
+		{site: "new york", refusal: `"new york" cannot be the name of a site`},
 	} {
 		next, e := doc.Clone(), entry(t, i+2, fmt.Sprint("n", i+2), tt.options)
 		e.Site = tt.site
-		_, err := AddNode(next, e, "n1")
-		got := fmt.Sprint(err)
-		if err == nil {
+		var got place
+		if _, err := AddNode(next, e, "n1"); err == nil {
 			conf := config.Decode(next)
-			doc, got = next, fmt.Sprint(conf.SiteOf(e.Name), " ", conf.ZVMAddresses(*conf.Node(e.Name)))
+			doc, got = next, place{Site: conf.SiteOf(e.Name), Systems: conf.ZVMAddresses(*conf.Node(e.Name))}
+		} else if !strings.HasPrefix(err.Error(), tt.refusal) || tt.refusal == "" {
+			t.Errorf("%s in site %q: got %v, want the refusal %q", e.Name, tt.site, err, tt.refusal)
 		}
-		if !strings.HasPrefix(got, tt.want) {
-			t.Errorf("%s in site %q: got %q, want %q", e.Name, tt.site, got, tt.want)
+		if diff := cmp.Diff(tt.want, got); diff != "" {
+			t.Errorf("%s in site %q (-want +got):\n%s", e.Name, tt.site, diff)
 		}
 	}
 }

@@ -3,6 +3,7 @@
 package luci
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -18,16 +19,23 @@ func TestSites_GroupTheNodes(t *testing.T) {
 	c := newConsole(t)
 	c.manageStopped(conf, "n1", "n2", "n3")
 	b := c.as(root).open("/cluster/c/").awaits("Site A Site B")
-	var got []string
+	// A link of the matrix is the name of a node, or a cell of some kind.
+	type link struct{ node, cell string }
+	var got []link
 	for _, a := range tags(b.doc, "a") {
 		if class := attr(a, "class"); class == "name" {
-			got = append(got, textOf(a))
+			got = append(got, link{node: textOf(a)})
 		} else if kind, isCell := strings.CutPrefix(class, "slot "); isCell {
-			got = append(got, kind)
+			got = append(got, link{cell: kind})
 		}
 	}
-	if want := "n1 n3 n2 barred barred away barred barred away"; strings.Join(got, " ") != want {
-		t.Errorf("the matrix has %q, want %q", got, want)
+	matrix := []link{
+		{node: "n1"}, {node: "n3"}, {node: "n2"},
+		{cell: "barred"}, {cell: "barred"}, {cell: "away"},
+		{cell: "barred"}, {cell: "barred"}, {cell: "away"},
+	}
+	if !slices.Equal(got, matrix) {
+		t.Errorf("the matrix has %+v, want %+v", got, matrix)
 	}
 	rows := tags(b.open("nodes").doc, "tr")
 	for i, want := range [][]string{{"Location"}, {"n1", "Site A"}, {"n3", "Site A"}, {"n2", "Site B"}} {

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	gocmp "github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -124,11 +127,19 @@ func (b *bench) keep() string {
 	return b.run()
 }
 
-// runSequence runs a function as a sequence, and returns what it has done and its exit status.
-func (b *bench) runSequence(do func(*sequence) AgentEnded) string {
+// sequenceEnd is what a sequence has done, as run returns it, and how it has ended. exit is -1 while it goes on.
+type sequenceEnd struct {
+	did    string
+	exit   int
+	reason string
+}
+
+// runSequence runs a function as a sequence.
+func (b *bench) runSequence(do func(*sequence) AgentEnded) sequenceEnd {
 	end := AgentEnded{Exit: -1}
 	b.sequences.add(b.sequences.routine(b.l), func(seq *sequence) { end = do(seq) })
-	return strings.TrimSpace(fmt.Sprint(b.run(), " => ", end.Exit, " ", end.Reason))
+	did := b.run()
+	return sequenceEnd{did: did, exit: end.Exit, reason: end.Reason}
 }
 
 func (b *bench) cancel() { b.sequences.cancel(func(*sequence) bool { return true }) }
@@ -140,26 +151,32 @@ func (b *bench) fails(action string, exits ...int) {
 	}
 }
 
-// benchCase is a story on a new bench. want is its result, or with "..." at the end the beginning of that.
+// anyText at the end of an expected text stands for any rest.
+const anyText = "..."
+
+// benchCase is a story on a new bench.
 type benchCase struct {
 	name string
-	// want is the result of play, or a text that it prints as. "..." at the end stands for any text.
+	// want is the result of play, or the text that a single value prints as. Each text in it may end with anyText.
 	want any
 	play func(b *bench) any
 }
 
 func playBench(t *testing.T, primary, standby cluster.NodeID, all []benchCase) {
 	t.Helper()
+	begins := func(text, pattern string) bool {
+		head, open := strings.CutSuffix(pattern, anyText)
+		return open && strings.HasPrefix(text, head)
+	}
+	sameText := gocmp.Comparer(func(a, b string) bool { return a == b || begins(a, b) || begins(b, a) })
+	allFields := gocmp.Exporter(func(reflect.Type) bool { return true })
 	for _, tc := range all {
 		got := tc.play(newBench(t, primary, standby))
-		matches := got == tc.want
-		if text, isText := tc.want.(string); isText {
-			printed := fmt.Sprint(got)
-			head, cut := strings.CutSuffix(text, "...")
-			matches = printed == text || cut && strings.HasPrefix(printed, head)
+		if _, isText := tc.want.(string); isText {
+			got = fmt.Sprint(got)
 		}
-		if !matches {
-			t.Errorf("%s: got %+v, want %+v", tc.name, got, tc.want)
+		if diff := gocmp.Diff(tc.want, got, sameText, allFields); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
 		}
 	}
 }
@@ -179,6 +196,12 @@ func TestPair_Primary(t *testing.T) {
 		waits, dueAtLimit, waitsWhenDegraded bool
 		touched                              int
 	}
+	type chosen struct{ afterPause, inSwitchover, afterBackoff string }
+	type appointment struct {
+		sentBeforeSave int
+		afterSave      string
+	}
+	type lagging struct{ atFirst, atLimit []string }
 	due := func(then func(*bench)) func(*bench) any {
 		return keeps(func(b *bench) { b.l.observeAt = time.Time{}; b.l.sendAt = b.now.Add(time.Hour); then(b) })
 	}
@@ -254,17 +277,19 @@ func TestPair_Primary(t *testing.T) {
 			b.hear(2, state.PairMsg{Op: state.PairSaved, Pair: b.disk.pair(pgClone).Next(1, "n3", "")})
 		})},
 		{"alone, it chooses a standby", "sync n2, save", keeps(alone)},
-		{"one that did not catch up gives way for a while, except in a switchover", "n2 n3 n3", func(b *bench) any {
-			alone(b)
-			b.l.followers = append(b.l.followers, resource.Follower{Node: "n3"})
-			b.fails(resource.ActionSync, 1)
-			b.keep()
-			wanted := func(after time.Duration, target cluster.NodeID) string {
-				b.now, b.r.Target = b.now.Add(after), target
-				return b.pairs.wantedSyncStandby(b.l, b.r).Name
-			}
-			return wanted(syncPause, 0) + " " + wanted(0, 3) + " " + wanted(syncBackoff, 0)
-		}},
+		{"one that did not catch up gives way for a while, except in a switchover",
+			chosen{afterPause: "n2", inSwitchover: "n3", afterBackoff: "n3"}, func(b *bench) any {
+				alone(b)
+				b.l.followers = append(b.l.followers, resource.Follower{Node: "n3"})
+				b.fails(resource.ActionSync, 1)
+				b.keep()
+				wanted := func(after time.Duration, target cluster.NodeID) string {
+					b.now, b.r.Target = b.now.Add(after), target
+					return b.pairs.wantedSyncStandby(b.l, b.r).Name
+				}
+				return chosen{afterPause: wanted(syncPause, 0), inSwitchover: wanted(0, 3),
+					afterBackoff: wanted(syncBackoff, 0)}
+			}},
 		{"not while the others know an older pair", "send saved",
 			keeps(func(b *bench) { alone(b); b.knows("n1", "") })},
 		{"or another owner", "", keeps(func(b *bench) { alone(b); b.r.OwnerInstance++ })},
@@ -273,15 +298,17 @@ func TestPair_Primary(t *testing.T) {
 			b.l.followers = append(b.l.followers, resource.Follower{Node: "stranger"})
 			b.offProofs[2] = MemberProvenOff{Node: 2, Ring: b.engine.ring}
 		})},
-		{"an appointment is sent only when it is on the disk", "0; send appoint", func(b *bench) any {
-			alone(b)
-			b.l.appointing = &state.PairMsg{Op: state.PairAppoint, Pair: b.disk.savePair(b.disk.nextPair(b.l, "n2"))}
-			b.pairs.sendPair(b.l, b.r)
-			sentEarly := len(b.inFlight)
-			b.run() // The save ends.
-			b.pairs.sendPair(b.l, b.r)
-			return fmt.Sprint(sentEarly, "; ", b.run())
-		}},
+		{"an appointment is sent only when it is on the disk",
+			appointment{afterSave: "send appoint"}, func(b *bench) any {
+				alone(b)
+				pair := b.disk.savePair(b.disk.nextPair(b.l, "n2"))
+				b.l.appointing = &state.PairMsg{Op: state.PairAppoint, Pair: pair}
+				b.pairs.sendPair(b.l, b.r)
+				sentEarly := len(b.inFlight)
+				b.run() // The save ends.
+				b.pairs.sendPair(b.l, b.r)
+				return appointment{sentBeforeSave: sentEarly, afterSave: b.run()}
+			}},
 		{"a choice that is broken off appoints nobody", "sync n2", keeps(func(b *bench) {
 			alone(b)
 			b.during[resource.ActionSync] = b.cancel
@@ -314,12 +341,13 @@ func TestPair_Primary(t *testing.T) {
 			h := b.health.healthOf(b.l)
 			return clipped{lineBreak: strings.Contains(h.Source+h.Problems[0].AtRisk, "\n"), slots: len(h.Slots)}
 		}},
-		{"lag and backlog add up, and count after lagLimit", "[] [n2 n3]", func(b *bench) any {
-			b.l.followers = []resource.Follower{{Node: "n2", Lag: syncLag, Backlog: 1}}
-			first := b.pairs.trackLagging(b.l, b.r)
-			b.now = b.now.Add(lagLimit)
-			return fmt.Sprint(first, b.pairs.trackLagging(b.l, b.r))
-		}},
+		{"lag and backlog add up, and count after lagLimit",
+			lagging{atLimit: []string{"n2", "n3"}}, func(b *bench) any {
+				b.l.followers = []resource.Follower{{Node: "n2", Lag: syncLag, Backlog: 1}}
+				first := b.pairs.trackLagging(b.l, b.r)
+				b.now = b.now.Add(lagLimit)
+				return lagging{atFirst: first, atLimit: b.pairs.trackLagging(b.l, b.r)}
+			}},
 		{"a switchover waits for its target, and then stays",
 			switchover{waits: true, dueAtLimit: true, touched: 1}, func(b *bench) any {
 				b.r.Task, b.r.State, b.r.AfterStop, b.r.Target = record.TaskStop, api.ServiceStopping,
@@ -568,9 +596,13 @@ func TestRole_Promotion(t *testing.T) {
 			return b.runSequence(func(seq *sequence) AgentEnded { return b.roles.promote(seq, b.role) })
 		}
 	}
-	const refused = "=> 1 the instance of service:pg is no longer known..."
+	type paused struct {
+		sequenceEnd
+		afterCancel, primary string
+	}
+	refused := sequenceEnd{did: "reach", exit: 1, reason: "the instance of service:pg is no longer known..."}
 	playBench(t, 2, 1, []benchCase{
-		{"the pair is saved first", "reach, save, promote => 0", promotes(func(*bench) {})},
+		{"the pair is saved first", sequenceEnd{did: "reach, save, promote"}, promotes(func(*bench) {})},
 		{"what others have beyond its data may be rewound", "true", func(b *bench) any {
 			b.results[resource.ActionReach] = []AgentEnded{{Report: resource.Report{Position: at(5)}}}
 			promotes(func(*bench) {})(b)
@@ -580,29 +612,36 @@ func TestRole_Promotion(t *testing.T) {
 			promotes(func(b *bench) { b.l.health.seen.Stalled = "it hangs" })(b)
 			return b.health.healthOf(b.l).Stalled
 		}},
-		{"the right has ended meanwhile", "reach " + refused, promotes(func(b *bench) {
+		{"the right has ended meanwhile", refused, promotes(func(b *bench) {
 			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.disk.pair(pgClone)})
 		})},
-		{"it has given the pair away", "reach " + refused, promotes(func(b *bench) { b.knows("n2", "") })},
-		{"it has made the pair as a successor", "reach, promote => 0", promotes(func(b *bench) {
+		{"it has given the pair away", refused, promotes(func(b *bench) { b.knows("n2", "") })},
+		{"it has made the pair as a successor", sequenceEnd{did: "reach, promote"}, promotes(func(b *bench) {
 			b.hear(1, state.PairMsg{Op: state.PairRevoke, Pair: b.disk.pair(pgClone)})
 			b.knows("n1", "")
 		})},
-		{"the role has been removed", "reach " + refused, promotes(func(b *bench) { delete(b.st.Records, b.r.Name) })},
-		{"it is broken off", "reach => 1 could not record...", promotes(func(b *bench) { b.cancel() })},
-		{"the node is paused, and then it is broken off", "reach => -1 n2", func(b *bench) any {
-			did := promotes(func(b *bench) { b.pause.active = true })(b)
-			b.cancel()
-			return fmt.Sprint(did, " ", b.run(), b.disk.pair(pgClone).Primary)
-		}},
-		{"it is broken off at once", "=> 1 the promotion was interrupted", func(b *bench) any {
-			return b.runSequence(func(seq *sequence) AgentEnded { b.cancel(); return b.roles.promote(seq, b.role) })
-		}},
-		{"the role has left before", "=> 1 service:db was removed from the configuration", func(b *bench) any {
-			delete(b.st.Records, b.r.Name)
-			return promotes(nil)(b)
-		}},
-		{"an OCF agent has no pair", "promote => 0", func(b *bench) any {
+		{"the role has been removed", refused, promotes(func(b *bench) { delete(b.st.Records, b.r.Name) })},
+		{"it is broken off", sequenceEnd{did: "reach", exit: 1, reason: "could not record..."},
+			promotes(func(b *bench) { b.cancel() })},
+		{"the node is paused, and then it is broken off",
+			paused{sequenceEnd: sequenceEnd{did: "reach", exit: -1}, primary: "n2"}, func(b *bench) any {
+				end := promotes(func(b *bench) { b.pause.active = true })(b).(sequenceEnd)
+				b.cancel()
+				return paused{sequenceEnd: end, afterCancel: b.run(), primary: b.disk.pair(pgClone).Primary}
+			}},
+		{"it is broken off at once",
+			sequenceEnd{exit: 1, reason: "the promotion was interrupted"}, func(b *bench) any {
+				return b.runSequence(func(seq *sequence) AgentEnded {
+					b.cancel()
+					return b.roles.promote(seq, b.role)
+				})
+			}},
+		{"the role has left before",
+			sequenceEnd{exit: 1, reason: "service:db was removed from the configuration"}, func(b *bench) any {
+				delete(b.st.Records, b.r.Name)
+				return promotes(nil)(b)
+			}},
+		{"an OCF agent has no pair", sequenceEnd{did: "promote"}, func(b *bench) any {
 			b.st.PolicyOf(b.r).Roles[0].Synchronous = false
 			return promotes(nil)(b)
 		}},
@@ -627,13 +666,23 @@ func TestRole_Demotion(t *testing.T) {
 			b.fails("status", checks...)
 			b.l.BeginCheck(time.Time{})
 			change(b)
-			return fmt.Sprint(b.runSequence(b.roles.demote), "; check ", b.l.CheckRequested())
+			return b.runSequence(b.roles.demote)
+		}
+	}
+	type demoted struct {
+		sequenceEnd
+		checksInstance bool
+	}
+	// withCheck adds to the result of demotes whether a check of the instance is asked for.
+	withCheck := func(play func(*bench) any) func(*bench) any {
+		return func(b *bench) any {
+			return demoted{sequenceEnd: play(b).(sequenceEnd), checksInstance: b.l.CheckRequested()}
 		}
 	}
 	same, probe := func(*bench) {}, func(b *bench) { b.l.FoundRole(false) }
 	unstarted := func(b *bench) { b.l.FoundRole(false); b.l.setPossiblyRunning(false) }
 	type checked struct {
-		ran                      string
+		ran                      sequenceEnd
 		promoted, checksInstance bool
 	}
 	checks := func(exit int) func(*bench) any {
@@ -645,44 +694,53 @@ func TestRole_Demotion(t *testing.T) {
 			return checked{ran: ran, promoted: b.l.Promoted(), checksInstance: b.l.CheckRequested()}
 		}
 	}
+	type stopped struct{ failed, checksInstance bool }
 	stops := func(change func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			b.fails("status", promoted)
 			b.l.BeginCheck(time.Time{})
 			change(b)
 			b.runSequence(b.roles.demoteOrStop)
-			return words(b.l.CheckFailed(), "failed", b.l.CheckRequested(), "checked")
+			return stopped{failed: b.l.CheckFailed(), checksInstance: b.l.CheckRequested()}
 		}
 	}
-	const done = "demote, status => 0; check false"
+	done := demoted{sequenceEnd: sequenceEnd{did: "demote, status"}}
+	doneAfterProbe := demoted{sequenceEnd: sequenceEnd{did: "status, demote, status"}}
+	onlyProbed := sequenceEnd{did: "status", reason: anyText}
 	playBench(t, 1, 2, []benchCase{
-		{"it fails, and has worked", done, demotes(same, 1, 0)},
-		{"it fails", "demote, status => 1 demote1...", demotes(same, 1, promoted)},
-		{"it lies", "demote, status => 1 Demoting postgres:main of service:pg@n1 did not take...",
+		{"it fails, and has worked", done, withCheck(demotes(same, 1, 0))},
+		{"it fails", sequenceEnd{did: "demote, status", exit: 1, reason: "demote1..."}, demotes(same, 1, promoted)},
+		{"it lies", sequenceEnd{did: "demote, status", exit: 1,
+			reason: "Demoting postgres:main of service:pg@n1 did not take..."},
 			demotes(same, 0, promoted)},
-		{"it stops the server", "demote, status => 0; check true", demotes(same, 0, resource.ExitNotRunning)},
-		{"the check finds nothing out", "demote, status => 1 status-1...", demotes(same, 0, unknown)},
-		{"nothing was promoted", "status => 0...", demotes(probe, 0, 0)},
-		{"something was", "status, " + done, demotes(probe, 0, promoted, 0)},
-		{"that is not known", "status, " + done, demotes(probe, 0, -resource.ExitNotRunning, 0)},
-		{"the agent is missing, and never ran", "status => 0...", demotes(unstarted, 0, resource.ExitNotInstalled)},
-		{"it is missing now", "status, " + done, demotes(probe, 0, resource.ExitNotInstalled, 0)},
-		{"it never ran, but is promoted", "status, " + done, demotes(unstarted, 0, promoted, 0)},
-		{"an instance that is stopped instead has failed", "failed, checked", stops(same)},
-		{"not if it was not started", "", stops(func(b *bench) { b.l.Degrade() })},
-		{"another report is not replaced", "checked",
+		{"it stops the server", demoted{sequenceEnd: done.sequenceEnd, checksInstance: true},
+			withCheck(demotes(same, 0, resource.ExitNotRunning))},
+		{"the check finds nothing out", sequenceEnd{did: "demote, status", exit: 1, reason: "status-1..."},
+			demotes(same, 0, unknown)},
+		{"nothing was promoted", onlyProbed, demotes(probe, 0, 0)},
+		{"something was", doneAfterProbe, withCheck(demotes(probe, 0, promoted, 0))},
+		{"that is not known", doneAfterProbe, withCheck(demotes(probe, 0, -resource.ExitNotRunning, 0))},
+		{"the agent is missing, and never ran", onlyProbed, demotes(unstarted, 0, resource.ExitNotInstalled)},
+		{"it is missing now", doneAfterProbe, withCheck(demotes(probe, 0, resource.ExitNotInstalled, 0))},
+		{"it never ran, but is promoted", doneAfterProbe, withCheck(demotes(unstarted, 0, promoted, 0))},
+		{"an instance that is stopped instead has failed", stopped{failed: true, checksInstance: true}, stops(same)},
+		{"not if it was not started", stopped{}, stops(func(b *bench) { b.l.Degrade() })},
+		{"another report is not replaced", stopped{checksInstance: true},
 			stops(func(b *bench) { b.l.QueueReport(state.ReportMsg{Kind: state.ReportDone}) })},
-		{"a stop that fails gives its reason", "demote, status, stop, stop => 1 stop1", func(b *bench) any {
-			b.fails("status", promoted)
-			b.fails("stop", 1, 0)
-			return b.runSequence(b.roles.demoteOrStop)
-		}},
-		{"one that is broken off stops nothing", "demote => 1 Demoting postgres:main...", func(b *bench) any {
-			b.during[resource.ActionDemote] = b.cancel
-			return b.runSequence(b.roles.demoteOrStop)
-		}},
-		{"a check finds it promoted", checked{ran: "status => 0", promoted: true}, checks(promoted)},
-		{"or failed", checked{ran: "status => 9 status9", checksInstance: true}, checks(resource.ExitFailedPromoted)},
+		{"a stop that fails gives its reason",
+			sequenceEnd{did: "demote, status, stop, stop", exit: 1, reason: "stop1"}, func(b *bench) any {
+				b.fails("status", promoted)
+				b.fails("stop", 1, 0)
+				return b.runSequence(b.roles.demoteOrStop)
+			}},
+		{"one that is broken off stops nothing",
+			sequenceEnd{did: "demote", exit: 1, reason: "Demoting postgres:main..."}, func(b *bench) any {
+				b.during[resource.ActionDemote] = b.cancel
+				return b.runSequence(b.roles.demoteOrStop)
+			}},
+		{"a check finds it promoted", checked{ran: sequenceEnd{did: "status"}, promoted: true}, checks(promoted)},
+		{"or failed", checked{ran: sequenceEnd{did: "status", exit: 9, reason: "status9"}, checksInstance: true},
+			checks(resource.ExitFailedPromoted)},
 	})
 }
 
@@ -700,22 +758,23 @@ func TestRole_StandsInForAnAgent(t *testing.T) {
 		return func(b *bench) any {
 			change(b)
 			seq := begin(b, action)
-			return strings.TrimSpace(fmt.Sprint(b.run(), " => ", seq.ended.Exit, " ", seq.ended.Reason))
+			did := b.run()
+			return sequenceEnd{did: did, exit: seq.ended.Exit, reason: seq.ended.Reason}
 		}
 	}
 	missing := func(b *bench) { b.services.instances = nil }
 	stopped := func(b *bench) { b.l.setPossiblyRunning(false) }
-	const notRunning = "=> 1 the instance of service:pg is not running here"
+	notRunning := sequenceEnd{exit: 1, reason: "the instance of service:pg is not running here"}
 	playBench(t, 1, 2, []benchCase{
-		{"a stop without an instance", "=> 0", does("stop", missing)},
-		{"with a stopped one", "=> 0", does("stop", stopped)},
-		{"with one that nobody has looked at", "demote, status => 0", does("stop", func(b *bench) {
+		{"a stop without an instance", sequenceEnd{}, does("stop", missing)},
+		{"with a stopped one", sequenceEnd{}, does("stop", stopped)},
+		{"with one that nobody has looked at", sequenceEnd{did: "demote, status"}, does("stop", func(b *bench) {
 			stopped(b)
 			b.l.uninitialize()
 		})},
 		{"a start without an instance", notRunning, does("start", missing)},
 		{"with a stopped one", notRunning, does("start", stopped)},
-		{"another action", fmt.Sprint("=> ", unimplemented), does("migrate", func(*bench) {})},
+		{"another action", sequenceEnd{exit: unimplemented}, does("migrate", func(*bench) {})},
 		{"a start ends the routine of its instance", canceled{ownRoutine: true}, func(b *bench) any {
 			return b.canceledBy(func() { begin(b, "start") })
 		}},

@@ -1,7 +1,6 @@
 package executor
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
@@ -46,16 +45,20 @@ func (c *Core) sent() (all []state.Message) {
 
 func TestWitness_Receipts(t *testing.T) {
 	t.Parallel()
+	type sending struct {
+		did      string
+		retained bool
+	}
 	sends := func(change func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			b.r.Receipts, b.l.tenure = nil, tenure{}
 			change(b)
 			b.pairs.sendReceipt(b.r)
 			sent := b.sent()
-			return b.run() + words(len(sent) > 0 && sent[0].(state.PairMsg).Receipt.Retained, ", retained")
+			return sending{did: b.run(), retained: len(sent) > 0 && sent[0].(state.PairMsg).Receipt.Retained}
 		}
 	}
-	const plain, retained = "send receipt", "send receipt, retained"
+	plain, retained := sending{did: "send receipt"}, sending{did: "send receipt", retained: true}
 	counter := func(b *bench) int64 { return b.disk.pair(pgClone).Counter }
 	unsaved := func(b *bench) { b.disk.settings = b.disk.shared(); b.disk.onDisk = b.disk.settings }
 	restarted := func(b *bench) { b.r.Sync = record.Unsynced }
@@ -73,10 +76,10 @@ func TestWitness_Receipts(t *testing.T) {
 			clear(b.inFlight)
 		})},
 		{"a node without an instance is only a witness", plain, sends(func(b *bench) { b.services.instances = nil })},
-		{"nothing is sent before the join", "", sends(func(b *bench) { b.join.phase = phaseJoining })},
-		{"or after it has left", "", sends(func(b *bench) { b.shutdown.left = true })},
-		{"the receipt is saved first", "save", sends(unsaved)},
-		{"a pair at second hand gets none", "", sends(func(b *bench) { unsaved(b); b.r.DoubtPrimary(2) })},
+		{"nothing is sent before the join", sending{}, sends(func(b *bench) { b.join.phase = phaseJoining })},
+		{"or after it has left", sending{}, sends(func(b *bench) { b.shutdown.left = true })},
+		{"the receipt is saved first", sending{did: "save"}, sends(unsaved)},
+		{"a pair at second hand gets none", sending{}, sends(func(b *bench) { unsaved(b); b.r.DoubtPrimary(2) })},
 	})
 	playBench(t, 2, 3, []benchCase{{"a witness has no right", plain, sends(func(*bench) {})}})
 }
@@ -103,29 +106,38 @@ func TestWitness_WhichReceiptsAreSaved(t *testing.T) {
 
 func TestWitness_Promise(t *testing.T) {
 	t.Parallel()
+	type promise struct {
+		saved, withdrawn bool
+		// witnesses is nil if nothing is promised.
+		witnesses any
+	}
 	next := func(change func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			b.savedBy(2, 3)
 			change(b)
 			b.pairs.updateWitnesses(b.l, b.r)
 			w := b.disk.pair(pgClone).Witnesses
-			return words(b.run() == "save", "new", !w.None(), w.Nodes, w.Withdrawn, "withdrawn")
+			got := promise{saved: b.run() == "save", withdrawn: w.Withdrawn}
+			if !w.None() {
+				got.witnesses = w.Nodes
+			}
+			return got
 		}
 	}
 	leaves := func(b *bench) { b.promise("n3"); b.st.Node(3).Leaving = true }
 	withdrawn := func(b *bench) { leaves(b); b.agree(b.disk.pair(pgClone).Withdraw(1)) }
 	givenUp := func(b *bench) { b.promise("n3"); b.agree(b.disk.pair(pgClone).WithoutStandby(1)) }
 	playBench(t, 1, 2, []benchCase{
-		{"it names a witness", "new, n3", next(func(*bench) {})},
-		{"once", "n3", next(func(b *bench) { b.promise("n3") })},
-		{"not for a standby without its right", "", next(func(b *bench) { b.r.Sync = record.Revoked })},
-		{"not during a stop", "", next(func(b *bench) { b.give(1, api.ServiceStopping) })},
-		{"not if it has quorum alone", "", next(func(b *bench) { b.Config().Node("n1").Votes = 3 })},
-		{"a change begins with a withdrawal", "new, n3, withdrawn", next(leaves)},
-		{"which it waits for", "n3, withdrawn", next(withdrawn)},
-		{"until it is saved", "new", next(func(b *bench) { withdrawn(b); b.savedBy(2) })},
-		{"it waits before it goes on alone", "n3, withdrawn", next(givenUp)},
-		{"until the witness knows", "new", next(func(b *bench) { givenUp(b); b.savedBy(3) })},
+		{"it names a witness", promise{saved: true, witnesses: "n3"}, next(func(*bench) {})},
+		{"once", promise{witnesses: "n3"}, next(func(b *bench) { b.promise("n3") })},
+		{"not for a standby without its right", promise{}, next(func(b *bench) { b.r.Sync = record.Revoked })},
+		{"not during a stop", promise{}, next(func(b *bench) { b.give(1, api.ServiceStopping) })},
+		{"not if it has quorum alone", promise{}, next(func(b *bench) { b.Config().Node("n1").Votes = 3 })},
+		{"a change begins with a withdrawal", promise{saved: true, witnesses: "n3", withdrawn: true}, next(leaves)},
+		{"which it waits for", promise{witnesses: "n3", withdrawn: true}, next(withdrawn)},
+		{"until it is saved", promise{saved: true}, next(func(b *bench) { withdrawn(b); b.savedBy(2) })},
+		{"it waits before it goes on alone", promise{witnesses: "n3", withdrawn: true}, next(givenUp)},
+		{"until the witness knows", promise{saved: true}, next(func(b *bench) { givenUp(b); b.savedBy(3) })},
 	})
 }
 
@@ -142,6 +154,11 @@ func TestWitness_Votes(t *testing.T) {
 // The primary has given up its standby, and no witness answers.
 func TestWitness_Fallback(t *testing.T) {
 	t.Parallel()
+	type steps struct {
+		did []string
+		// waitsFor is the standby that commits are known to wait for.
+		waitsFor string
+	}
 	// after takes a step after each pause.
 	after := func(change func(*bench), pauses ...time.Duration) func(*bench) any {
 		return func(b *bench) any {
@@ -155,53 +172,61 @@ func TestWitness_Fallback(t *testing.T) {
 				b.pairs.drivePrimary(b.l, b.r)
 				did = append(did, b.run())
 			}
-			return fmt.Sprintf("%q %s", did, words(b.l.waitKnown, b.l.waitsFor))
+			if !b.l.waitKnown {
+				return steps{did: did}
+			}
+			return steps{did: did, waitsFor: b.l.waitsFor}
 		}
 	}
 	amend := func(w state.Witnesses) func(*bench) {
 		return func(b *bench) { b.agree(b.disk.pair(pgClone).Amend(1, w)) }
 	}
-	const used = `["sync n3"] n3`
+	used := steps{did: []string{"sync n3"}, waitsFor: "n3"}
 	playBench(t, 1, 2, []benchCase{
-		{"it is used once, after a wait", `["" "sync n3" ""] n3`, after(func(*bench) {}, fallbackAfter-1, 1, 1)},
+		{"it is used once, after a wait", steps{did: []string{"", "sync n3", ""}, waitsFor: "n3"},
+			after(func(*bench) {}, fallbackAfter-1, 1, 1)},
 		{"at once if the standby is off", used, after(func(b *bench) {
 			b.offProofs[2] = MemberProvenOff{Node: 2, Ring: b.engine.ring}
 		}, 0)},
 		{"again if that is in doubt", used,
 			after(func(b *bench) { b.l.waitsFor, b.l.waitKnown = "n3", false }, fallbackAfter)},
-		{"a failure is repeated after a pause", `["sync n3" "" "sync n3"] `,
+		{"a failure is repeated after a pause", steps{did: []string{"sync n3", "", "sync n3"}},
 			after(func(b *bench) { b.fails(resource.ActionSync, 1) }, fallbackAfter, observeEvery-1, 1)},
-		{"a call that is broken off proves nothing", `["sync n3"] `,
+		{"a call that is broken off proves nothing", steps{did: []string{"sync n3"}},
 			after(func(b *bench) { b.during[resource.ActionSync] = b.cancel }, fallbackAfter)},
-		{"not before the withdrawal is on its own disk", `[""] n2`,
+		{"not before the withdrawal is on its own disk", steps{did: []string{""}, waitsFor: "n2"},
 			after(func(b *bench) { b.disk.onDisk = nil }, fallbackAfter)},
-		{"without a fallback, commits go on waiting", `[""] n2`,
+		{"without a fallback, commits go on waiting", steps{did: []string{""}, waitsFor: "n2"},
 			after(amend(state.Witnesses{Standby: "n2", Nodes: "n3", Need: 1, Withdrawn: true}), fallbackAfter)},
-		{"a standby that the state does not know is not off", `[""] n2`,
+		{"a standby that the state does not know is not off", steps{did: []string{""}, waitsFor: "n2"},
 			after(amend(state.Witnesses{Standby: "stranger", Nodes: "n3", Need: 1, Fallback: "n3"}), 0)},
 	})
 }
 
 func TestWitness_MissingOneIsAProblem(t *testing.T) {
 	t.Parallel()
+	// shows returns the kind of the first problem, or nil if there is none.
 	shows := func(after time.Duration, change func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			b.promise("n3")
 			change(b)
 			b.pairs.noteWithdrawal(b.l)
 			b.now = b.now.Add(b.saveLimit() + after)
-			return b.health.healthOf(b.l).Problems
+			if problems := b.health.healthOf(b.l).Problems; len(problems) > 0 {
+				return problems[0].Kind
+			}
+			return nil
 		}
 	}
 	givenUp := func(b *bench) { b.agree(b.disk.pair(pgClone).WithoutStandby(1)) }
 	playBench(t, 1, 2, []benchCase{
-		{"after the time of a save", "[{witness-missing...", shows(0, givenUp)},
-		{"not before", "[]", shows(-1, givenUp)},
-		{"not while it keeps its standby", "[]",
+		{"after the time of a save", "witness-missing", shows(0, givenUp)},
+		{"not before", nil, shows(-1, givenUp)},
+		{"not while it keeps its standby", nil,
 			shows(0, func(b *bench) { b.agree(b.disk.pair(pgClone).Withdraw(1)) })},
-		{"not before the witnesses were told", "[]",
+		{"not before the witnesses were told", nil,
 			shows(0, func(b *bench) { b.disk.savePair(b.disk.pair(pgClone).WithoutStandby(1)) })},
-		{"its own disk comes first", "[{state-unwritable...",
+		{"its own disk comes first", "state-unwritable",
 			shows(0, func(b *bench) { givenUp(b); b.l.health.saves = b.disk.saves })},
 	})
 }
@@ -223,6 +248,7 @@ func TestWitness_FallbackTakesOver(t *testing.T) {
 		holds(b, fallback, 6)
 		b.give(fallback, api.ServiceStarting)
 	}
+	type messages struct{ beforeSave, afterSave int }
 	primary := func(change func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			prepare(b, 3)
@@ -233,14 +259,14 @@ func TestWitness_FallbackTakesOver(t *testing.T) {
 	}
 	playBench(t, 2, 1, []benchCase{
 		{"the standby yields", "n3", primary(func(*bench) {})},
-		{"and says so only when that is on its disk", "0 1", func(b *bench) any {
+		{"and says so only when that is on its disk", messages{afterSave: 1}, func(b *bench) any {
 			prepare(b, 3)
 			b.pairs.yieldToFallback(b.l, b.r)
 			b.pairs.sendPair(b.l, b.r)
 			early := len(b.sent())
 			b.run()
 			b.pairs.sendPair(b.l, b.r)
-			return fmt.Sprint(early, len(b.sent()))
+			return messages{beforeSave: early, afterSave: len(b.sent())}
 		}},
 		{"only for a start", "n2", primary(func(b *bench) { b.give(3, api.ServiceStopping) })},
 		{"only to the successor", "n2", primary(func(b *bench) { holds(b, 1, 7) })},
@@ -248,6 +274,10 @@ func TestWitness_FallbackTakesOver(t *testing.T) {
 		{"not after a pause", "n2", primary(func(b *bench) { b.pause.active = true })},
 		{"not if it knows a newer pair", "n2", primary(func(b *bench) { b.knows("n2", "n1") })},
 	})
+	type promotion struct {
+		early, late, reason string
+		mayRollBack         bool
+	}
 	promotes := func(meanwhile func(*bench)) func(*bench) any {
 		return func(b *bench) any {
 			prepare(b, 1)
@@ -256,13 +286,13 @@ func TestWitness_FallbackTakesOver(t *testing.T) {
 			early := b.run()
 			meanwhile(b)
 			late := b.run()
-			return fmt.Sprintf("%q %q %t %s", early, late, b.l.rollback != nil, end.Reason)
+			return promotion{early: early, late: late, mayRollBack: b.l.rollback != nil, reason: end.Reason}
 		}
 	}
 	playBench(t, 2, 3, []benchCase{
-		{"the fallback waits for that, and can go back", `"" "reach" true `,
+		{"the fallback waits for that, and can go back", promotion{late: "reach", mayRollBack: true},
 			promotes(func(b *bench) { b.knows("n1", "") })},
-		{"it gives up in time", `"" "" false n3 did not record...`,
+		{"it gives up in time", promotion{reason: "n3 did not record..."},
 			promotes(func(b *bench) { b.now = b.now.Add(b.saveLimit()) })},
 		{"it has nothing to yield to the standby", "n2", func(b *bench) any {
 			prepare(b, 1)

@@ -398,21 +398,25 @@ func TestDaemon_Ask(t *testing.T) {
 func TestDaemon_Weigh(t *testing.T) {
 	t.Parallel()
 	m := newHosts(t, 1, "", web)[0]
-	var got []string
-	answer := func(weight int, err error) { got = append(got, fmt.Sprint(weight, err)) }
+	type weighed struct {
+		Weight int
+		Err    error
+	}
+	var got []weighed
+	answer := func(weight int, err error) { got = append(got, weighed{Weight: weight, Err: err}) }
 	m.AwaitWeight(0, answer)
 	m.AwaitWeight(0, answer)()
 	m.start()
 	if len(got) != 1 {
-		t.Errorf("after the start of web the answers are %q", got)
+		t.Errorf("after the start of web the answers are %+v", got)
 	}
 	m.AwaitWeight(0, answer)
 	m.AwaitWeight(1, answer)
 	m.AwaitWeight(1, answer)()
 	m.Close()
 	m.Close()
-	if want := []string{"1 <nil>", "1 <nil>", "0 " + ErrEnded.Error()}; !slices.Equal(got, want) {
-		t.Errorf("the answers are %q", got)
+	if want := []weighed{{Weight: 1}, {Weight: 1}, {Err: ErrEnded}}; !slices.Equal(got, want) {
+		t.Errorf("the answers are %+v", got)
 	}
 }
 

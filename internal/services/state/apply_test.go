@@ -1,7 +1,6 @@
 package state
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -64,7 +63,8 @@ func TestApply_ReasonEndsWithItsReport(t *testing.T) {
 
 func TestApply_PrimaryStays(t *testing.T) {
 	t.Parallel()
-	report := func(kind ReportKind, stopped bool) func(database) any {
+	services := func(w *world) any { return w }
+	report := func(kind ReportKind, stopped bool, question func(*world) any) func(database) any {
 		return func(d database) any {
 			d.from(nodeC, RequestMsg{ID: 1, Request: Relocate{Service: d.r.Name, Node: nodeB}})
 			if stopped {
@@ -75,15 +75,15 @@ func TestApply_PrimaryStays(t *testing.T) {
 				ReportMsg{Kind: kind, Service: d.r.Name, Epoch: d.r.Epoch, Code: CodeStays, Reason: "lag"})
 			w := &world{d.planner, t, d.r}
 			w.st.out.Replies = d.replies
-			return fmt.Sprint(w, ": ", lastDecision(w))
+			return question(w)
 		}
 	}
 	playCases(t, []databaseCase{
-		{"it has not begun its stop",
-			"db started on 1; = Failed; service running on original owner: the target node did not catch up",
-			report(ReportDone, false)},
-		{"a check cannot say so", "db stopping on 1", report(ReportCheckFailed, false)},
-		{"nor can a start", "db recoverable on 2", report(ReportDone, true)},
+		{"it has not begun its stop", "db started on 1; = Failed; service running on original owner",
+			report(ReportDone, false, services)},
+		{"the reason is noted", "the target node did not catch up", report(ReportDone, false, lastDecision)},
+		{"a check cannot say so", "db stopping on 1", report(ReportCheckFailed, false, services)},
+		{"nor can a start", "db recoverable on 2", report(ReportDone, true, services)},
 	})
 }
 
@@ -98,29 +98,32 @@ func TestApply_Validated(t *testing.T) {
 func TestApply_WhoIsAffected(t *testing.T) {
 	held, ping := reports(ReportHeld, ReportMsg{}), sends(3, PingMsg{})
 	stop := func(w *world) { w.ask("stop", 0) }
-	checkAnswers(t, func(w *world) any {
-		switch out := w.st.out; {
-		case out.NoneAffected:
-			return fmt.Sprint("resigned ", namesOf(out.Resigned))
-		case out.SoleAffected != nil:
-			return "web"
+	type affected struct {
+		none, sole bool
+		resigned   names
+	}
+	all, onlyWeb := affected{}, affected{sole: true}
+	checkFields(t, func(w *world) affected {
+		if w.st.out.NoneAffected {
+			return affected{none: true, resigned: namesOf(w.st.out.Resigned)}
 		}
-		return "all"
-	}, []rule{
-		{"a report", held, "web"},
-		{"the next message", story(held, ping), "all"},
-		{"another service depends on it", story(another("app", 2, needsWeb), held), "all"},
-		{"or names it", story(another("app", 1, requires(beside("web"))), held), "all"},
-		{"it has conditions", story(prefersNode2, held), "all"},
-		{"it is being refreshed", story(isUndecided, held), "all"},
-		{"a stop", stop, "web"},
-		{"of a service that another one needs", story(another("app", 2, needsWeb), stop), "all"},
-		{"beside members of version 8", story(func(w *world) { w.st.Version = 8 }, stop), "all"},
-		{"a stop of no service", func(w *world) { w.request(Stop{Service: "service:none"}) }, "all"},
-		{"a move", func(w *world) { w.ask("relocate", 2) }, "all"},
-		{"a heartbeat", sends(3, HeartbeatMsg{}), "resigned []"},
-		{"a successor resigns", story(successorIs(2), sends(2, successorMsgFor(OpResign, 0))), "resigned [web]"},
-		{"one is appointed", sends(1, successorMsgFor(OpAppoint, 2)), "all"},
+		return affected{sole: w.st.out.SoleAffected != nil}
+	}, []ruleOf[affected]{
+		{"a report", held, onlyWeb},
+		{"the next message", story(held, ping), all},
+		{"another service depends on it", story(another("app", 2, needsWeb), held), all},
+		{"or names it", story(another("app", 1, requires(beside("web"))), held), all},
+		{"it has conditions", story(prefersNode2, held), all},
+		{"it is being refreshed", story(isUndecided, held), all},
+		{"a stop", stop, onlyWeb},
+		{"of a service that another one needs", story(another("app", 2, needsWeb), stop), all},
+		{"beside members of version 8", story(func(w *world) { w.st.Version = 8 }, stop), all},
+		{"a stop of no service", func(w *world) { w.request(Stop{Service: "service:none"}) }, all},
+		{"a move", func(w *world) { w.ask("relocate", 2) }, all},
+		{"a heartbeat", sends(3, HeartbeatMsg{}), affected{none: true}},
+		{"a successor resigns", story(successorIs(2), sends(2, successorMsgFor(OpResign, 0))),
+			affected{none: true, resigned: names{"web"}}},
+		{"one is appointed", sends(1, successorMsgFor(OpAppoint, 2)), all},
 	})
 }
 
@@ -149,12 +152,16 @@ func TestApply_ErrorNamesTheSender(t *testing.T) {
 
 // All members must stop at the same point, and keep nothing that a snapshot lacks.
 func TestApply_WorkOfOneMessageIsBounded(t *testing.T) {
-	checkAnswers(t, func(w *world) any {
+	type work struct {
+		served int
+		news   any
+	}
+	checkFields(t, func(w *world) work {
 		w.web.Queue = slices.Repeat([]record.Pending{{Request: Freeze{w.web.Name}}}, 30)
 		story(hasNews, timerFires)(w)
-		return fmt.Sprint(len(w.st.out.Replies), " served", news(w))
-	}, []rule{
-		{"a long queue", story(), "28 served"},
+		return work{served: len(w.st.out.Replies), news: news(w)}
+	}, []ruleOf[work]{
+		{"a long queue", story(), work{served: 28, news: ""}},
 	})
 }
 

@@ -22,29 +22,36 @@ func deleting(q SetAttribute) SetAttribute {
 // Each request meets the attribute x of lnx1, which has the value 1 in both lifetimes and was set in the same second.
 func TestAttribute_Requests(t *testing.T) {
 	t.Parallel()
-	const both = "lnx1/x=1 reboot, lnx1/x=1 forever"
+	type list = []api.Attribute
+	x := func(value string, lifetime api.Lifetime) api.Attribute {
+		return api.Attribute{Node: "lnx1", Name: "x", Value: value, Lifetime: lifetime}
+	}
+	untilReboot, forever := x("1", api.UntilReboot), x("1", api.Forever)
+	both := list{untilReboot, forever}
 	longest := strings.Repeat("v", resource.MaxAttributeValue)
 	for _, c := range []struct {
 		name    string
 		request SetAttribute
 		result  api.Result
-		all     string
+		all     list
 		saved   bool
 	}{
 		{"a new value", setting("lnx1", "x", "2", api.Forever), api.ResultOK,
-			"lnx1/x=1 reboot, lnx1/x=2 forever", true},
+			list{untilReboot, x("2", api.Forever)}, true},
 		{"the same value", setting("lnx1", "x", "1", api.Forever), api.ResultOK, both, false},
 		{"until a boot", setting("lnx1", "x", longest, api.UntilReboot), api.ResultOK,
-			"lnx1/x=" + longest + " reboot, lnx1/x=1 forever", false},
-		{"of the cluster", setting("", "y", "2", api.Forever), api.ResultOK, "/y=2 forever, " + both, true},
-		{"a deletion", deleting(setting("lnx1", "x", "1", api.Forever)), api.ResultOK, "lnx1/x=1 reboot", true},
+			list{x(longest, api.UntilReboot), forever}, false},
+		{"of the cluster", setting("", "y", "2", api.Forever), api.ResultOK,
+			list{{Name: "y", Value: "2", Lifetime: api.Forever}, untilReboot, forever}, true},
+		{"a deletion", deleting(setting("lnx1", "x", "1", api.Forever)), api.ResultOK, list{untilReboot}, true},
 		{"nothing to delete", deleting(setting("lnx1", "y", "1", api.Forever)), api.ResultOK, both, false},
 		{"the cluster has no boot", setting("", "y", "2", api.UntilReboot), api.ResultInvalid, both, false},
 		{"a lifetime of cluster.conf", setting("lnx1", "y", "2", api.Configured), api.ResultInvalid, both, false},
 		{"an unknown node", setting("lnx9", "y", "2", api.Forever), api.ResultNoNode, both, false},
 		{"a bad name", setting("lnx1", "a b", "2", api.Forever), api.ResultInvalid, both, false},
 		{"a long value", setting("lnx1", "y", longest+"v", api.Forever), api.ResultInvalid, both, false},
-		{"an empty value", setting("", "y", "", api.Forever), api.ResultOK, "/y= forever, " + both, true},
+		{"an empty value", setting("", "y", "", api.Forever), api.ResultOK,
+			list{{Name: "y", Lifetime: api.Forever}, untilReboot, forever}, true},
 	} {
 		w := newWorld(t)
 		w.request(Standby{Node: 3}) // a setting of another kind
@@ -52,12 +59,11 @@ func TestAttribute_Requests(t *testing.T) {
 		w.request(setting("lnx1", "x", "1", api.Forever))
 		w.st.out.SettingsChanged = false
 		result := w.st.Attributes.set(c.request)
-		var all []string
-		for _, a := range w.st.Attributes.All() {
-			all = append(all, fmt.Sprintf("%s/%s=%s %s", a.Node, a.Name, a.Value, a.Lifetime))
+		if result != c.result || w.st.out.SettingsChanged != c.saved {
+			t.Errorf("%s: %v, to be saved: %t", c.name, result, w.st.out.SettingsChanged)
 		}
-		if got := strings.Join(all, ", "); result != c.result || got != c.all || w.st.out.SettingsChanged != c.saved {
-			t.Errorf("%s: %v, %q, to be saved: %t", c.name, result, got, w.st.out.SettingsChanged)
+		if diff := diffFields(c.all, w.st.Attributes.All()); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", c.name, diff)
 		}
 	}
 }

@@ -262,8 +262,9 @@ func TestDepart_Database(t *testing.T) {
 func TestImagine_Departure(t *testing.T) {
 	t.Parallel()
 	conf, set := configOf(t, 2, `<service name="a" prefer="#uname=n1"/>`)
-	if f := Imagine(conf, set)(departureOf("node n1")); fmt.Sprint(f.Effects, f.Gaps) != "[a moves from n1 to n2] []" {
-		t.Error(f)
+	want := whatif.Forecast{Effects: []whatif.Effect{{Service: "service:a", From: "n1", To: "n2"}}}
+	if diff := diffFields(want, Imagine(conf, set)(departureOf("node n1"))); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
 	}
 	set.Domains = []resource.Domain{{Nodes: slices.Repeat([]resource.DomainNode{{ID: 1}}, maxNodes+1)}}
 	if f := Imagine(conf, set)(departureOf("node n1")); len(f.Gaps) != 1 || f.Gaps[0].Topic != whatif.OfState {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
 )
 
@@ -44,16 +45,21 @@ func TestStore_Names(t *testing.T) {
 }
 
 func TestStore_Members(t *testing.T) {
-	checkAnswers(t, func(w *world) any {
-		return fmt.Sprint("lowest ", w.st.LowestMember(), ", beside 3: ", len(w.st.OtherMembers(3)),
-			", unfenced ", w.st.unfencedNodes())
-	}, []rule{
-		{"all work", story(), "lowest 1, beside 3: 2, unfenced []"},
-		{"one has failed", nodeFails(1), "lowest 2, beside 3: 1, unfenced [1]"},
+	type membership struct {
+		lowest      cluster.NodeID
+		besideNode3 int
+		unfenced    nodeIDs
+	}
+	checkFields(t, func(w *world) membership {
+		return membership{lowest: w.st.LowestMember(), besideNode3: len(w.st.OtherMembers(3)),
+			unfenced: w.st.unfencedNodes()}
+	}, []ruleOf[membership]{
+		{"all work", story(), membership{lowest: 1, besideNode3: 2}},
+		{"one has failed", nodeFails(1), membership{lowest: 2, besideNode3: 1, unfenced: nodeIDs{1}}},
 		{"and is off", story(nodeFails(1), sends(3, SafeMsg{Node: 1, Ring: 8})),
-			"lowest 2, beside 3: 1, unfenced []"},
+			membership{lowest: 2, besideNode3: 1}},
 		{"or is back", story(nodeFails(1), func(w *world) { w.st.Node(1).Member = true }),
-			"lowest 2, beside 3: 1, unfenced []"},
+			membership{lowest: 2, besideNode3: 1}},
 	})
 }
 
@@ -79,10 +85,10 @@ func TestStore_LeavingTheFenceDomainIsProof(t *testing.T) {
 }
 
 func TestStore_Dependents(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return namesOf(w.st.dependentsOf(w.web)) }, []rule{
-		{"by depend", story(another("a", 0, needsWeb), another("b", 0)), "[a]"},
+	checkFields(t, func(w *world) names { return namesOf(w.st.dependentsOf(w.web)) }, []ruleOf[names]{
+		{"by depend", story(another("a", 0, needsWeb), another("b", 0)), names{"a"}},
 		{"and by a condition",
-			story(another("a", 0, needsWeb), another("b", 0, requires(beside("web")))), "[a b]"},
+			story(another("a", 0, needsWeb), another("b", 0, requires(beside("web")))), names{"a", "b"}},
 	})
 }
 
@@ -93,10 +99,10 @@ func TestStore_CentralOrder(t *testing.T) {
 }
 
 func TestStore_Loads(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return w.st.running() }, []rule{
-		{"instances do not count", story(hasInstances(2, 2), another("db", 0)), "map[1:{1 0}]"},
+	checkFields(t, func(w *world) scheduler.Running { return w.st.running() }, []ruleOf[scheduler.Running]{
+		{"instances do not count", story(hasInstances(2, 2), another("db", 0)), scheduler.Running{1: {Services: 1}}},
 		{"nor does a service that has stopped", func(w *world) { w.recount(); w.web.MarkStopped(w.st.event()) },
-			"map[1:{0 0}]"},
+			scheduler.Running{1: {}}},
 	})
 }
 

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -20,64 +20,107 @@ func failsThrice(lack resource.Lack) step {
 	return story(damaged(lack), ends(true), damaged(lack), ends(true), damaged(lack))
 }
 
+// loggedRule is a rule whose answer has several fields. said is a text for the log or for "haobox why".
+type loggedRule[T any] struct {
+	name string
+	do   func(w *world)
+	want T
+	said string
+}
+
+// checkLogged is checkFields for rules that also expect a text.
+func checkLogged[T any](t *testing.T, question func(w *world) T, rules []loggedRule[T]) {
+	t.Parallel()
+	for _, tc := range rules {
+		w := newWorld(t)
+		tc.do(w)
+		if diff := diffFields(tc.want, question(w)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
+		}
+		if !strings.Contains(w.said(), tc.said) {
+			t.Errorf("%s: no %q in\n%s", tc.name, tc.said, w.said())
+		}
+	}
+}
+
 func TestSubtree_FailedCheck(t *testing.T) {
 	essential, optional := subtree(1), resource.Lack{Subtrees: "ip"}
 	essential.Essential = true
-	checkAnswers(t, func(w *world) any {
+	type reaction struct {
+		repair   record.Repair
+		streak   int
+		broken   nodeIDs
+		newGrace bool
+		// instead describes the services if no repair has begun.
+		instead string
+	}
+	checkLogged(t, func(w *world) reaction {
 		r := w.web
 		if r.Task != record.TaskConvalesce {
-			return w
+			return reaction{instead: w.String()}
 		}
-		what := map[record.Repair]string{record.RepairFailed: "repair", record.RepairLeaveOut: "leave out"}[r.Repair]
-		return fmt.Sprintf("%s, streak %d, broken %v, new grace %t", what, r.StreakOn(1), r.BrokenNodes(),
-			r.HealthCheck.Since != 0)
-	}, []rule{
+		return reaction{repair: r.Repair, streak: r.StreakOn(1), broken: r.BrokenNodes(),
+			newGrace: r.HealthCheck.Since != 0}
+	}, []loggedRule[reaction]{
 		{"a critical one", damaged(subtree(1)),
-			"repair, streak 1, broken [], new grace true | restarts only script:extra\n"},
+			reaction{repair: record.RepairFailed, streak: 1, newGrace: true}, "restarts only script:extra\n"},
 		{"again", story(damaged(subtree(1)), ends(true), damaged(subtree(1))),
-			"repair, streak 2, broken [], new grace true | restarts only script:extra (failure 2)"},
-		{"a non-critical one", damaged(optional), "repair, streak 0, broken [], new grace false | stops only ip"},
+			reaction{repair: record.RepairFailed, streak: 2, newGrace: true},
+			"restarts only script:extra (failure 2)"},
+		{"a non-critical one", damaged(optional), reaction{repair: record.RepairFailed}, "stops only ip"},
 		{"what was left out does not count again", story(failedBefore(record.NodeFailures{Node: 1, Streak: 3}),
 			func(w *world) { w.web.Lack = subtree(1) }, damaged(subtree(1))),
-			"repair, streak 3, broken [], new grace false"},
-		{"it moves", failsThrice(subtree(1)), "web recoverable on 1, from 1, tried [1 1] | " +
+			reaction{repair: record.RepairFailed, streak: 3}, ""},
+		{"it moves", failsThrice(subtree(1)), reaction{instead: "web recoverable on 1, from 1, tried [1 1]"},
 			"service:web has failed 3 times in a row on lnx1: another node may run script:extra"},
 		{"it cannot move", story(onlyOn(1), failsThrice(subtree(1))),
-			"leave out, streak 3, broken [1], new grace true | Service service:web has failed 3 times"},
-		{"the rest is of no use", story(onlyOn(1), failsThrice(essential)), "web recoverable on 1"},
+			reaction{repair: record.RepairLeaveOut, streak: 3, broken: nodeIDs{1}, newGrace: true},
+			"Service service:web has failed 3 times"},
+		{"the rest is of no use", story(onlyOn(1), failsThrice(essential)),
+			reaction{instead: "web recoverable on 1"}, ""},
 	})
 }
 
 func TestSubtree_RepairEnds(t *testing.T) {
-	const failed, partly = " | repair of service:web on lnx1 failed: ", webRuns + ", partial"
+	const failed, partly = "repair of service:web on lnx1 failed: ", webRuns + ", partial"
 	asked, repairs := story(lacksSubtree, asks("convalesce", 0)), damaged(subtree(1))
 	changed := func(lack resource.Lack) step { return reports(ReportPartial, ReportMsg{Lack: lack}) }
-	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.web.Failures, ": ", w) }, []rule{
-		{"with success", story(asked, ends(true)), "0: " + webRuns + "; = Success"},
-		{"which the health check must confirm", story(asked, isUnproven, ends(true)), "0: " + webRuns},
+	type outcome struct {
+		failures uint32
+		services string
+	}
+	checkLogged(t, func(w *world) outcome {
+		return outcome{failures: w.web.Failures, services: w.String()}
+	}, []loggedRule[outcome]{
+		{"with success", story(asked, ends(true)), outcome{services: webRuns + "; = Success"}, ""},
+		{"which the health check must confirm", story(asked, isUnproven, ends(true)), outcome{services: webRuns}, ""},
 		{"a failure needs no confirmation", story(asked, isUnproven, endsWithout(resource.Lack{Subtrees: "ip"})),
-			"0: " + partly + "; = Failure"},
+			outcome{services: partly + "; = Failure"}, ""},
 		{"a request moves nothing", story(asked, endsWithout(subtree(1))),
-			"1: " + partly + ", again in 10; = Failure" + failed + "runs without script:extra"},
+			outcome{failures: 1, services: partly + ", again in 10; = Failure"}, failed + "runs without script:extra"},
 		{"unless the whole service fails", story(asked, ends(false, true)),
-			"1: web starting on 3, tried [1]; = Failure" + failed},
-		{"and is managed", story(asked, inMaintenance, ends(false)), "0: " + partly + "; = Failure"},
+			outcome{failures: 1, services: "web starting on 3, tried [1]; = Failure"}, failed},
+		{"and is managed", story(asked, inMaintenance, ends(false)), outcome{services: partly + "; = Failure"}, ""},
 		{"another node may do better", story(repairs, endsWithout(subtree(1))),
-			"2: web recoverable on 1, from 1, tried [1 1]" + failed},
+			outcome{failures: 2, services: "web recoverable on 1, from 1, tried [1 1]"}, failed},
 		{"there is none", story(onlyOn(1), repairs, endsWithout(subtree(1))),
-			"2: " + partly + ", again in 10 | is running without script:extra; retrying in 10 s"},
+			outcome{failures: 2, services: partly + ", again in 10"},
+			"is running without script:extra; retrying in 10 s"},
 		{"leaving out is no failure", story(onlyOn(1), failsThrice(subtree(1)), endsWithout(subtree(1))),
-			"3: " + partly + ", again in 10 | in a row on lnx1: runs without"},
+			outcome{failures: 3, services: partly + ", again in 10"}, "in a row on lnx1: runs without"},
 		{"a new subtree does not start", changed(subtree(1)),
-			"1: " + partly + ", again in 10 | start of script:extra on lnx1 failed"},
-		{"a missing one is removed", story(lacksSubtree, changed(resource.Lack{})), "0: " + webRuns},
+			outcome{failures: 1, services: partly + ", again in 10"}, "start of script:extra on lnx1 failed"},
+		{"a missing one is removed", story(lacksSubtree, changed(resource.Lack{})), outcome{services: webRuns}, ""},
 	})
 }
 
 func TestSubtree_SuccessIsNoCause(t *testing.T) {
-	checkAnswers(t, func(w *world) any { return fmt.Sprint(w.st.cause, ": ", lastDecision(w)) }, []rule{
+	type explanation struct{ cause, decision any }
+	checkFields(t, func(w *world) explanation {
+		return explanation{cause: w.st.cause, decision: lastDecision(w)}
+	}, []ruleOf[explanation]{
 		{"a repair", story(damaged(subtree(1)), ends(true)),
-			"status check of service:web failed: restarts only script:extra"},
+			explanation{cause: "status check of service:web failed", decision: "restarts only script:extra"}},
 	})
 }
 

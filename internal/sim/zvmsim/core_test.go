@@ -508,24 +508,37 @@ func TestDiskLinks(t *testing.T) {
 		s.Guests[0].Directory = []string{"USER CNODE1", "  MDISK 0200 3390 1 10 QDISK1 MW"}
 		s.Guests[1].Directory = []string{"USER CNODE2", "  link cnode1 200 0201 mr", "  MDISK 0200 3390 1 10 OTHER MR"}
 	}))
-	ask := func(member, guest, device string) string {
+	type answer struct {
+		Return, Reason int
+		Links          []smapi.DiskLink
+		Err            error
+	}
+	ask := func(member, guest, device string) *answer {
 		b.t.Helper()
 		for _, a := range b.send(member, "",
 			request(smapi.ImageMDISKLinkQuery, guest, []byte("vdev="+device+"\x00")...)) {
 			if s, ok := a.(Send); ok && s.Body {
 				links, err := smapi.DecodeDiskLinks(s.Response.Data)
-				return fmt.Sprintf("%d/%d %v %v", s.Response.Return, s.Response.Reason, links, err)
+				return &answer{Return: int(s.Response.Return), Reason: int(s.Response.Reason), Links: links, Err: err}
 			}
 		}
-		return "none"
+		return nil
 	}
-	both := "0/0 [{ZVM1 CNODE1 0200 WRITE} {ZVM2 CNODE2 0201 WRITE}] <nil>"
-	b.want("of the owner", ask("ZVM1", "CNODE1", "200"), both)
-	b.want("of the other", ask("ZVM2", "CNODE2", "201"), both)
-	b.want("no such disk", ask("ZVM1", "CNODE1", "999"), "8/8 [] <nil>")
-	b.want("a guest of another member", ask("ZVM1", "CNODE2", "201"), "8/12 [] <nil>")
+	check := func(what string, got *answer, want answer) {
+		t.Helper()
+		if diff := cmp.Diff(&want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", what, diff)
+		}
+	}
+	owner := smapi.DiskLink{System: "ZVM1", User: "CNODE1", Device: "0200", Mode: "WRITE"}
+	other := smapi.DiskLink{System: "ZVM2", User: "CNODE2", Device: "0201", Mode: "WRITE"}
+	both := answer{Links: []smapi.DiskLink{owner, other}}
+	check("of the owner", ask("ZVM1", "CNODE1", "200"), both)
+	check("of the other", ask("ZVM2", "CNODE2", "201"), both)
+	check("no such disk", ask("ZVM1", "CNODE1", "999"), answer{Return: 8, Reason: 8})
+	check("a guest of another member", ask("ZVM1", "CNODE2", "201"), answer{Return: 8, Reason: 12})
 	b.step(Die{Guest: "CNODE2"})
-	b.want("without the other", ask("ZVM1", "CNODE1", "200"), "0/0 [{ZVM1 CNODE1 0200 WRITE}] <nil>")
+	check("without the other", ask("ZVM1", "CNODE1", "200"), answer{Links: []smapi.DiskLink{owner}})
 }
 
 // TestShapes: the lengths of the answers, as recorded from a z/VM 7.1 and

@@ -3,7 +3,6 @@ package network
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net/netip"
 	"slices"
 	"strings"
@@ -86,13 +85,18 @@ func (d *director) Get(ctx context.Context, at netip.AddrPort, page string) (int
 	return d.pages[at.Addr().String()+page], d.Connect(ctx, at.String())
 }
 
-// weights is the table in short, "1=3 2=1": the last byte of each address, and its weight.
-func (d *director) weights() string {
-	var out []string
+// weighted is a real server, by the last byte of its address, with its weight.
+type weighted struct{ server, weight int }
+
+// allServe is the table for lvsParams while both servers work.
+var allServe = []weighted{{server: 1, weight: 3}, {server: 2, weight: 1}}
+
+// weights returns the table in short.
+func (d *director) weights() (all []weighted) {
 	for _, s := range d.servers {
-		out = append(out, fmt.Sprintf("%d=%d", s.At.Addr().As4()[3], s.Weight))
+		all = append(all, weighted{server: int(s.At.Addr().As4()[3]), weight: int(s.Weight)})
 	}
-	return strings.Join(out, " ")
+	return all
 }
 
 func newDirector(t *testing.T) (*director, *platformtest.Env, *agents.Agent) {
@@ -131,41 +135,46 @@ func TestLVS_Life(t *testing.T) {
 	refused := errors.New("connection refused")
 	fails := func(errs ...error) func() { return func() { d.faults["10.0.0.1"] = errs } }
 	connections := func(n int) func() { return func() { d.servers[0].Connections = n } }
+	onlySecond := []weighted{{server: 1, weight: 0}, {server: 2, weight: 1}}
 	http := []string{"check=http", "check_path=/up"}
 	for _, step := range []struct {
 		name, action string
 		before       func()
 		params       []string
 		code         int
-		weights      string
+		weights      []weighted
 	}{
 		{name: "not started", action: "status", code: agents.NotRunning},
-		{name: "start", action: "start", weights: "1=3 2=1"},
-		{name: "one failed try", action: "status", before: fails(refused), weights: "1=3 2=1"},
+		{name: "start", action: "start", weights: allServe},
+		{name: "one failed try", action: "status", before: fails(refused), weights: allServe},
 		{name: "we lack descriptors", action: "status", before: fails(syscall.EMFILE, syscall.EMFILE),
-			weights: "1=3 2=1"},
-		{name: "two failed tries", action: "status", before: fails(refused, refused), weights: "1=0 2=1"},
+			weights: allServe},
+		{name: "two failed tries", action: "status", before: fails(refused, refused), weights: onlySecond},
 		{name: "unknown is not healthy", action: "status", before: fails(syscall.EMFILE, syscall.EMFILE),
-			weights: "1=0 2=1"},
-		{name: "a second start keeps the result", action: "start", weights: "1=0 2=1"},
-		{name: "it works again", action: "status", weights: "1=3 2=1"},
-		{name: "HTTP", action: "reconfig", params: http, weights: "1=3 2=0",
-			before: func() { d.pages = map[string]int{"10.0.0.1/up": 302, "10.0.0.2/up": 400} }},
-		{name: "all fail", action: "status", params: http, before: fails(refused, refused), weights: "1=0 2=0"},
+			weights: onlySecond},
+		{name: "a second start keeps the result", action: "start", weights: onlySecond},
+		{name: "it works again", action: "status", weights: allServe},
+		{name: "HTTP", action: "reconfig", params: http,
+			weights: []weighted{{server: 1, weight: 3}, {server: 2, weight: 0}},
+			before:  func() { d.pages = map[string]int{"10.0.0.1/up": 302, "10.0.0.2/up": 400} }},
+		{name: "all fail", action: "status", params: http, before: fails(refused, refused),
+			weights: []weighted{{server: 1, weight: 0}, {server: 2, weight: 0}}},
 		{name: "no check", action: "reconfig", params: []string{"check=none"}, before: fails(refused, refused),
-			weights: "1=3 2=1"},
+			weights: allServe},
 		{name: "drain by weight", action: "reconfig", params: []string{"servers=10.0.0.1,10.0.0.2=0"},
-			before: fails(), weights: "1=1 2=0"},
-		{name: "drain by removal", action: "reconfig", params: []string{"servers=10.0.0.2"}, weights: "1=0 2=1"},
+			before:  fails(),
+			weights: []weighted{{server: 1, weight: 1}, {server: 2, weight: 0}}},
+		{name: "drain by removal", action: "reconfig", params: []string{"servers=10.0.0.2"}, weights: onlySecond},
 		{name: "it has a connection", action: "status", params: []string{"servers=10.0.0.2"},
-			before: connections(1), weights: "1=0 2=1"},
+			before: connections(1), weights: onlySecond},
 		{name: "the service leaves", action: "stop"},
 		{name: "it drains on after the return", action: "start", params: []string{"servers=10.0.0.2"},
-			weights: "1=0 2=1"},
+			weights: onlySecond},
 		{name: "it has drained", action: "status", params: []string{"servers=10.0.0.2"},
-			before: connections(0), weights: "2=1"},
+			before:  connections(0),
+			weights: []weighted{{server: 2, weight: 1}}},
 		{name: "somebody removed the servers", action: "status", before: func() { d.servers = nil },
-			weights: "1=3 2=1"},
+			weights: allServe},
 		{name: "a stop needs no servers", action: "stop", params: []string{"servers=wrong"}},
 		{name: "stopped", action: "status", code: agents.NotRunning},
 	} {
@@ -173,8 +182,8 @@ func TestLVS_Life(t *testing.T) {
 			step.before()
 		}
 		code := agentstest.Do(t, env, a, agents.InProcess, step.action, 0, lvsParams(step.params...)...)
-		if code != step.code || d.weights() != step.weights {
-			t.Fatalf("%s: status %d and weights %q, want %d and %q\n%s",
+		if code != step.code || !slices.Equal(d.weights(), step.weights) {
+			t.Fatalf("%s: status %d and weights %+v, want %d and %+v\n%s",
 				step.name, code, d.weights(), step.code, step.weights, env.Log)
 		}
 	}
@@ -188,8 +197,8 @@ func TestLVS_Repair(t *testing.T) {
 	if _, fault := faultOf(t, env, a, "status", params...); fault != resource.Repairable {
 		t.Errorf("a missing virtual server is fault %d", fault)
 	}
-	if code, _ := faultOf(t, env, a, "recover", params...); code != agents.OK || d.weights() != "1=3 2=1" {
-		t.Errorf("recover: status %d and weights %q", code, d.weights())
+	if code, _ := faultOf(t, env, a, "recover", params...); code != agents.OK || !slices.Equal(d.weights(), allServe) {
+		t.Errorf("recover: status %d and weights %+v", code, d.weights())
 	}
 	for _, step := range []struct{ probe, want string }{{"true", "0\n"}, {"false", "1\n"}} {
 		agentstest.Write(t, env, setting, "0\n")
@@ -227,8 +236,8 @@ func TestLVS_CanceledCheckChangesNothing(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	d.faults["10.0.0.1"] = []error{ctx.Err(), ctx.Err()}
-	if code := a.Do(ctx, lvsCall(t, env)); code == agents.OK || d.weights() != "1=3 2=1" {
-		t.Errorf("status %d and weights %q", code, d.weights())
+	if code := a.Do(ctx, lvsCall(t, env)); code == agents.OK || !slices.Equal(d.weights(), allServe) {
+		t.Errorf("status %d and weights %+v", code, d.weights())
 	}
 }
 

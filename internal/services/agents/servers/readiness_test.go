@@ -155,41 +155,44 @@ func TestFindPostgres(t *testing.T) {
 		data, rhel  = "/var/lib/postgresql/15/main", "/var/lib/pgsql/data"
 		cluster     = "/etc/cluster/cluster.conf"
 	)
+	type layout struct {
+		Config, Data string
+		Options      []string
+	}
 	for _, tc := range []struct {
 		name   string
 		params []agents.Param
 		files  map[string]string
-		// want is the configuration, the data folder and the options.
-		want string
+		want   layout
 	}{
-		{"Debian's only cluster", nil, nil, debian + " " + data + " [-D " + dir + "]"},
+		{"Debian's only cluster", nil, nil, layout{Config: debian, Data: data, Options: []string{"-D", dir}}},
 		{"by its file", []agents.Param{{Name: "config_file", Value: debian},
 			{Name: "postmaster_options", Value: "-p 1"}}, nil,
-			debian + " " + data + " [-D " + dir + " -p 1]"},
+			layout{Config: debian, Data: data, Options: []string{"-D", dir, "-p", "1"}}},
 		{"by its folder", []agents.Param{{Name: "postmaster_options", Value: "-D " + dir}}, nil,
-			debian + " " + data + " [-D " + dir + "]"},
+			layout{Config: debian, Data: data, Options: []string{"-D", dir}}},
 		{"by its data", []agents.Param{{Name: "postmaster_options", Value: "-D " + data + "/"}},
 			map[string]string{"/etc/postgresql/13/old/postgresql.conf": "",
 				cluster: `<cluster><fs mountpoint="/var/lib/postgresql"/></cluster>`},
-			debian + " " + data + " [-D " + data + "/]"},
+			layout{Config: debian, Data: data, Options: []string{"-D", data + "/"}}},
 		{"the data folder has a configuration of its own",
 			[]agents.Param{{Name: "postmaster_options", Value: "-D " + data}},
 			map[string]string{data + "/postgresql.conf": ""},
-			data + "/postgresql.conf " + data + " [-D " + data + "]"},
+			layout{Config: data + "/postgresql.conf", Data: data, Options: []string{"-D", data}}},
 		{"an included file moves the data", nil, map[string]string{dir + "/conf.d/a.conf": "include '../b'",
 			dir + "/conf.d/z.off": "data_directory '/no'",
 			dir + "/b":            "include 'b'\nDATA_DIRECTORY '/it''s' # here"},
-			debian + " /it's [-D " + dir + "]"},
+			layout{Config: debian, Data: "/it's", Options: []string{"-D", dir}}},
 		{"an option moves the data", []agents.Param{{Name: "postmaster_options", Value: "--data-directory=/o"}}, nil,
-			debian + " /o [-D " + dir + " --data-directory=/o]"},
+			layout{Config: debian, Data: "/o", Options: []string{"-D", dir, "--data-directory=/o"}}},
 		{"two clusters are no choice", nil, map[string]string{"/etc/postgresql/17/main/x": ""},
-			rhel + "/postgresql.conf " + rhel + " [-D " + rhel + "]"},
+			layout{Config: rhel + "/postgresql.conf", Data: rhel, Options: []string{"-D", rhel}}},
 		{"Red Hat's folder is on a disk that is not mounted", nil,
 			map[string]string{cluster: `<cluster><fs mountpoint="/var/lib/pgsql"/></cluster>`},
-			rhel + "/postgresql.conf " + rhel + " [-D " + rhel + "]"},
+			layout{Config: rhel + "/postgresql.conf", Data: rhel, Options: []string{"-D", rhel}}},
 		{"so is the folder of -D", []agents.Param{{Name: "postmaster_options", Value: "-D /srv/pg"}},
 			map[string]string{cluster: `<cluster><fs mountpoint="/srv"/></cluster>`},
-			"/srv/pg/postgresql.conf /srv/pg [-D /srv/pg]"},
+			layout{Config: "/srv/pg/postgresql.conf", Data: "/srv/pg", Options: []string{"-D", "/srv/pg"}}},
 	} {
 		m := agentstest.NewFakeMachine(t)
 		m.File(debian, "data_directory = '"+data+"'\t# use data in another directory\ninclude_dir = 'conf.d'\n")
@@ -201,9 +204,13 @@ func TestFindPostgres(t *testing.T) {
 			t.Fatal(err)
 		}
 		at := findPostgres(c)
-		if got := strings.ReplaceAll(fmt.Sprint(at.config, " ", at.data, " ", at.options), m.Env.Root,
-			""); got != tc.want {
-			t.Errorf("%s: %s, want %s", tc.name, got, tc.want)
+		withoutRoot := func(text string) string { return strings.ReplaceAll(text, m.Env.Root, "") }
+		got := layout{Config: withoutRoot(at.config), Data: withoutRoot(at.data)}
+		for _, option := range at.options {
+			got.Options = append(got.Options, withoutRoot(option))
+		}
+		if diff := cmp.Diff(tc.want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.name, diff)
 		}
 	}
 }

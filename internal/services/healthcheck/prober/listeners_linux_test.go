@@ -5,11 +5,13 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"reflect"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -47,9 +49,10 @@ func TestListeners(t *testing.T) {
 			services["web"] = []Resource{{Type: "script", Name: "web"}}
 			scan := func(when string, waiting bool) {
 				t.Helper()
-				got := fmt.Sprint(must(p.Listeners(t.Context(), services)))
-				if want := fmt.Sprintf("map[web:[{%v %v}]]", l.Addr(), waiting); got != want {
-					t.Errorf("%s: got %s, want %s", when, got, want)
+				got := must(p.Listeners(t.Context(), services))
+				want := map[string][]healthcheck.Listener{"web": {{At: addressOf(l), Waiting: waiting}}}
+				if !reflect.DeepEqual(got, want) {
+					t.Errorf("%s: got %+v, want %+v", when, got, want)
 				}
 			}
 			connect := func() *net.TCPConn {

@@ -7,6 +7,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
+
 	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
 )
 
@@ -88,16 +91,24 @@ func TestStatus(t *testing.T) {
 <lrm_rsc_op ` + last + ` interval="0"/></lrm_resource></lrm_resources></lrm></node_state>`
 	}
 	const online = `in_ccm="1700000000" crmd="1700000000" join="member"`
-	for _, tc := range []struct{ status, running, unsettled string }{
-		{node(online, `operation="promote" call-id="3" rc-code="0"`), "map[a:[{n1 true}]]", "<nil>"},
-		{node(online, `operation="stop" call-id="1" rc-code="0"`), "map[a:[{n1 false}]]", "<nil>"},
-		{node(online, `operation="stop" call-id="3" rc-code="0"`), "map[]", "<nil>"},
-		{node(online, `operation="stop" call-id="-1" op-status="-1"`), "map[a:[{n1 false}]]", "n1 is pending"},
-		{node(`in_ccm="false" crmd="offline" join="down"`, ""), "map[]", "n1 is not online"},
+	started, promoted := cib.Placement{"a": {{Node: "n1"}}}, cib.Placement{"a": {{Node: "n1", Promoted: true}}}
+	for _, tc := range []struct {
+		status    string
+		running   cib.Placement
+		unsettled string
+	}{
+		{node(online, `operation="promote" call-id="3" rc-code="0"`), promoted, "<nil>"},
+		{node(online, `operation="stop" call-id="1" rc-code="0"`), started, "<nil>"},
+		{node(online, `operation="stop" call-id="3" rc-code="0"`), nil, "<nil>"},
+		{node(online, `operation="stop" call-id="-1" op-status="-1"`), started, "n1 is pending"},
+		{node(`in_ccm="false" crmd="offline" join="down"`, ""), nil, "n1 is not online"},
 	} {
 		c := parse(t, `<resources><primitive id="a"/></resources>`, tc.status)
-		if fmt.Sprint(c.Running) != tc.running || !strings.Contains(fmt.Sprint(c.Unsettled()), tc.unsettled) {
-			t.Errorf("%v, %v; want %s, %s", c.Running, c.Unsettled(), tc.running, tc.unsettled)
+		if diff := cmp.Diff(tc.running, c.Running, cmpopts.EquateEmpty()); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tc.status, diff)
+		}
+		if err := c.Unsettled(); !strings.Contains(fmt.Sprint(err), tc.unsettled) {
+			t.Errorf("%s: got %v, want %s", tc.status, err, tc.unsettled)
 		}
 	}
 }
