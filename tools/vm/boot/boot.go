@@ -180,16 +180,17 @@ func run(ctx context.Context, cfg Config) (*Report, error) {
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start the emulator: %w", err)
 	}
-	exited := make(chan error, 1)
+	exited := make(chan struct{})
 	go func() {
-		exited <- cmd.Wait()
+		_ = cmd.Wait() // An early end shows in follow, and otherwise the emulator is killed.
+		close(exited)
 		listener.Close() // If the emulator has never connected, this ends the wait in follow.
 	}()
 
 	s := &session{cfg: cfg, report: &Report{Results: make([]Result, len(cfg.Commands))}, start: start}
 	runErr := s.follow(listener)
 	cancel()
-	_ = <-exited // The emulator was killed, so its exit status says nothing.
+	<-exited
 	s.report.Total = time.Since(start)
 	if runErr != nil {
 		text, _ := os.ReadFile(filepath.Join(dir, "console"))
