@@ -440,7 +440,8 @@ func (a *activation) failures(step confchange.Step, answers map[cluster.NodeID]A
 }
 
 // restartDisk restarts qdiskd on one member after the other. It stops at the first failure, because the same
-// would happen to the next member.
+// would happen to the next member. A restarted member waits only until it sees the others, which may see it one
+// cycle later, so all members wait once more at the end.
 func (a *activation) restartDisk(ctx context.Context) error {
 	for _, id := range a.nodes {
 		err := a.do(ctx, confchange.RestartDisk, id)
@@ -448,7 +449,7 @@ func (a *activation) restartDisk(ctx context.Context) error {
 			return fmt.Errorf("%w; correct that, then restart haobox-qdiskd on one member at a time", err)
 		}
 	}
-	return nil
+	return a.do(ctx, confchange.AwaitDisk, a.nodes...)
 }
 
 // reloadCorosync reloads corosync on all members, and waits for those that have written its file.
