@@ -70,6 +70,8 @@ func (h *daemonHost) publish() {
 // request. It subscribes and queues the present state in one turn of the loop, so that no change is missed.
 func (h *daemonHost) stream(w http.ResponseWriter, r *http.Request, sub *subscriber) {
 	sub.queue = make(chan any, maxQueue)
+	// This is needed after an error of Do too, because the loop then still subscribes, only later.
+	defer h.d.Loop.Post(func() { delete(h.subscribers, sub) })
 	err := h.d.Loop.Do(r.Context(), func() {
 		h.subscribers[sub] = true
 		if sub.history {
@@ -86,7 +88,6 @@ func (h *daemonHost) stream(w http.ResponseWriter, r *http.Request, sub *subscri
 	if err != nil {
 		return
 	}
-	defer h.d.Loop.Post(func() { delete(h.subscribers, sub) })
 	write := unixhttp.Stream(w)
 	for {
 		select {

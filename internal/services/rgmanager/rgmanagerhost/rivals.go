@@ -110,7 +110,9 @@ func (h *daemonHost) queryMembers(
 ) (nodes []cluster.NodeID, found map[cluster.NodeID][]api.Finding, err error) {
 	var asked []cluster.NodeID
 	var answers chan executor.Query
-	var id uint64
+	var id uint64 // Only the loop uses it. No question has the ID 0.
+	// This is needed after an error too, because the loop may then still ask the question, only later.
+	defer h.d.Loop.Post(func() { delete(h.queries.asked, id) })
 	err = h.whenManaging(ctx, func() error {
 		asked = h.Core().QueryTargets()
 		h.queries.lastID++
@@ -123,7 +125,6 @@ func (h *daemonHost) queryMembers(
 	if err != nil {
 		return nil, nil, err
 	}
-	defer h.d.Loop.Post(func() { delete(h.queries.asked, id) })
 	timeout, stop := h.d.Env.Clock.After(limit)
 	defer stop()
 	found = map[cluster.NodeID][]api.Finding{}
