@@ -151,14 +151,34 @@ type Operation struct {
 // ReadOperations returns the operations of a cluster from OperationsFile, the newest first. A file that is missing or
 // damaged has none: the other members have copies.
 func ReadOperations(files platform.FS, cluster string) (all []Operation, err error) {
-	text, err := files.ReadFile(OperationsFile)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read the record of operations: %w", err)
-	}
-	if json.Unmarshal(text, &all) != nil {
+	all, err = decodeOperations(files)
+	if errors.Is(err, errDamaged) {
 		return nil, nil
 	}
-	return slices.DeleteFunc(all, func(o Operation) bool { return o.Cluster != cluster }), nil
+	return slices.DeleteFunc(all, func(o Operation) bool { return o.Cluster != cluster }), err
+}
+
+// CheckOperationsFile fails if OperationsFile exists, but is unreadable or damaged. The error says what to do.
+func CheckOperationsFile(files platform.FS) error {
+	_, err := decodeOperations(files)
+	return err
+}
+
+var errDamaged = errors.New("it is damaged")
+
+// decodeOperations returns all that OperationsFile has. A missing file is not an error.
+func decodeOperations(files platform.FS) (all []Operation, err error) {
+	text, err := files.ReadFile(OperationsFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err == nil && json.Unmarshal(text, &all) != nil {
+		err = errDamaged
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the record of operations: %w; repair or remove %s", err, OperationsFile)
+	}
+	return all, nil
 }
 
 // KeyOperation is the kind of operation that changes the cluster's key.
@@ -172,7 +192,7 @@ func CheckKeys(files platform.FS, cluster string) error {
 		return nil
 	}
 	if err != nil {
-		return fmt.Errorf("cannot tell whether the cluster's key is being changed: %w; repair that file", err)
+		return fmt.Errorf("cannot tell whether the cluster's key is being changed: %w", err)
 	}
 	for _, o := range all {
 		pastNoReturn := o.Committed && o.Unfinished()

@@ -87,7 +87,8 @@ type NodeRequest struct {
 	// Node is the name of the node. A node that stops itself may leave it empty.
 	Node string `json:"node"`
 	// Force lets a stop or a reboot go on even if the other nodes lose quorum, or a service does not work on its new
-	// node. It lets a fencing go on even if that disturbs another operation.
+	// node. It lets a fencing go on even if that disturbs another operation. It lets a reboot skip the check
+	// for a change of the key, if the record of operations is unreadable or damaged.
 	Force bool `json:"force,omitempty"`
 	clusterops.Waiting
 }

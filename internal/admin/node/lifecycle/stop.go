@@ -69,8 +69,7 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 		in.Node, err = j.resolve(ctx, in.Node)
 	}
 	if err == nil {
-		// During an unfinished change of corosync's key, the node could boot with a key that the others do not use.
-		err = api.CheckKeys(j.Env.FS, j.conf.Name)
+		err = j.checkKeysForBoot(in.Force)
 	}
 	if err != nil {
 		return r, err
@@ -114,6 +113,19 @@ func (h Handlers) RebootNode(ctx context.Context, in NodeRequest) (r Result, err
 	}
 	r.Changed, r.Text = true, in.Node+" is rebooting."
 	return r, nil
+}
+
+// checkKeysForBoot fails during an unfinished change of corosync's key, because a node could then boot with a key that
+// the others do not use. If the record of operations cannot tell, only force passes.
+func (j job) checkKeysForBoot(force bool) error {
+	unknown := api.CheckOperationsFile(j.Env.FS)
+	switch {
+	case unknown == nil:
+		return api.CheckKeys(j.Env.FS, j.conf.Name)
+	case force:
+		return nil
+	}
+	return fmt.Errorf("cannot tell whether the cluster's key is being changed: %w", unknown)
 }
 
 // action names a departure in the history.
