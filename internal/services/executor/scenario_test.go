@@ -666,7 +666,8 @@ func explained(all []state.Decision, name func(cluster.NodeID) string) string {
 			fmt.Fprintf(&b, "    after:   %s\n", d.Cause)
 		}
 		for _, c := range d.Candidates {
-			fmt.Fprintf(&b, "    %-16s score %d, runs %d: %s\n", name(c.Node), c.Score, c.Running, d.Verdict(c))
+			fmt.Fprintf(&b, "    %-16s score %d, runs %d: %s\n", name(c.Node), c.Score, c.Running,
+				d.Verdict(c, name(c.Node)))
 		}
 	}
 	return b.String()

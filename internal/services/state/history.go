@@ -43,9 +43,14 @@ type Decision struct {
 
 // Verdict says in words what became of a candidate. The chosen node is reported as fitting even if the scheduler
 // preferred another one, because a person or the recovery policy may have named it. Any other node that fits is then
-// the next choice.
-func (d *Decision) Verdict(c scheduler.Candidate) string {
+// the next choice. name is the name of the candidate.
+//
+// The scheduler knows only whether a node's rgmanager is there. That the whole node is offline is certain only in the
+// decisions that this news has caused, because the state does not learn when the node boots again.
+func (d *Decision) Verdict(c scheduler.Candidate, name string) string {
 	switch {
+	case c.Verdict == scheduler.NotMember && d.Cause == causeOff(name):
+		return "is offline"
 	case c.Node == d.Node && c.Eligible():
 		return scheduler.Fits.String()
 	case c.Verdict == scheduler.Fits && d.Node != 0:
@@ -58,6 +63,9 @@ func (d *Decision) Verdict(c scheduler.Candidate) string {
 	}
 	return c.Verdict.String()
 }
+
+// causeOff is the Cause of the decisions that follow the proof that a node is off.
+func causeOff(name string) string { return "node " + name + " is off" }
 
 // addDecision adds a decision to the history. One that only repeats why nothing can be done is left out.
 func (j *Journal) addDecision(d Decision) {

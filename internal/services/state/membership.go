@@ -306,7 +306,7 @@ func (ms *membership) applySafe(m SafeMsg) {
 	n.Safe, n.MayBeOn, n.ServicesKnown = true, m.Left, true
 	ms.successors.endAppointmentsOf(n.ID)
 	ms.attributes.endTransient(n)
-	ms.cause = "node " + n.Name + " is off"
+	ms.cause = causeOff(n.Name)
 	if m.Left {
 		ms.cause = "node " + n.Name + " left the cluster cleanly"
 	}

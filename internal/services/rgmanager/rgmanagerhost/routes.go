@@ -397,10 +397,9 @@ func (h *daemonHost) decisions(all []state.Decision) (out []api.Decision) {
 			x.Time = time.UnixMilli(d.ReceivedAt).UTC()
 		}
 		for _, c := range d.Candidates {
+			name := h.nodeName(c.Node)
 			x.Candidates = append(x.Candidates,
-				api.Candidate{
-					Node: h.nodeName(c.Node), Score: int(c.Score), Running: int(c.Running), Verdict: d.Verdict(c),
-				})
+				api.Candidate{Node: name, Score: int(c.Score), Running: int(c.Running), Verdict: d.Verdict(c, name)})
 		}
 		out = append(out, x)
 	}
