@@ -275,7 +275,7 @@ func TestNarrate(t *testing.T) {
 00:06 web started again on b
 00:07 its fenced daemon was restarted or crashed
 00:08 its fenced daemon is back after 1.0 s
-00:50 joined the cluster again; no node saw it leave, so all may have failed at once`},
+00:50 joined the cluster again; no node has recorded when or why it left`},
 		"it wins a split": {[]api.Event{b(30, api.EventLost),
 			op(31, true, func(o *api.FenceOp) { o.Node, o.Name, o.Master = 1, "a", 2 })}, `
 00:30 a lost contact with it, and was fenced itself`},

@@ -206,8 +206,8 @@ func (n *narrator) rejoined(l Line) {
 		n.addLine(l, "back in the cluster after %s", length(away))
 	case l.Detail == api.AfterSplit: // Another side has told of its return.
 		return
-	case !n.joinedAt.IsZero():
-		n.addLine(l, "joined the cluster again; no node saw it leave, so all may have failed at once")
+	case !n.joinedAt.IsZero(): // All nodes may have failed at once, or it has restarted without a witness.
+		n.addLine(l, "joined the cluster again; no node has recorded when or why it left")
 	default:
 		n.addLine(l, "joined the cluster")
 	}
