@@ -250,6 +250,9 @@ func copyProgram(from io.Reader, name string) error {
 	return errors.Join(err, to.Close())
 }
 
+// errOutputClosed ends a demo whose output goes to a program that has exited, as in "haobox demo | head".
+var errOutputClosed = errors.New("stopped early, because its output was closed")
+
 // stageEnd is how the stage has ended. err is set if it did not start.
 type stageEnd struct {
 	platform.Result
@@ -292,12 +295,25 @@ func (t tool) verdict(ctx context.Context, order stageOrder, end stageEnd) error
 		return fmt.Errorf("it took longer than %v", phrase.Duration(demoLimit))
 	case end.OK():
 		return nil
+	case isBrokenPipe(t.env.Stdout): // The stage has only seen that a command failed, and not why.
+		return errOutputClosed
 	case end.stderr == "":
 		return fmt.Errorf("it has ended with exit status %d, signal %d", end.ExitCode, end.Signal)
 	}
 	last := strings.LastIndexByte(end.stderr, '\n') + 1
 	fmt.Fprint(t.env.Stderr, end.stderr[:last])
 	return errors.New(end.stderr[last:])
+}
+
+// isBrokenPipe reports whether out is a pipe that nobody reads any longer. poll(2) gives POLLERR for that.
+func isBrokenPipe(out io.Writer) bool {
+	file, isFile := out.(*os.File)
+	if !isFile {
+		return false
+	}
+	polled := []unix.PollFd{{Fd: int32(file.Fd())}}
+	_, err := unix.Poll(polled, 0)
+	return err == nil && polled[0].Revents&unix.POLLERR != 0
 }
 
 // passedVariables are all that a demo takes from the environment of its caller.
