@@ -47,6 +47,7 @@ func (f FileSystem) Source() string { return mounter{kind: f.Type}.source(f.call
 // IsGroupActive reports whether a volume group has active volumes on this node.
 func IsGroupActive(env platform.Env, group string) (bool, error) {
 	c := groupCall(env, group)
+	c.Name = group // The error begins with it.
 	if len(lvmAgent{}.mappedVolumes(c)) > 0 {
 		return true, nil
 	}
