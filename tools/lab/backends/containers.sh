@@ -536,7 +536,7 @@ guests() {
 
 # set_up N FILE: what an earlier join left on the disks of N machines.
 set_up() {
-	local k etc units=haobox-cluster.target
+	local k etc units=haobox-cluster.target haobox=$LAB_BUILD/usr/sbin/haobox
 	# Releases without the target have their units enabled one by one.
 	if [ ! -e "$LAB_BUILD/usr/lib/systemd/system/$units" ]; then
 		units="corosync $(cd "$LAB_BUILD/usr/lib/systemd/system" && echo haobox-*.service)"
@@ -551,7 +551,10 @@ set_up() {
 		etc=$LAB_DIR/n$k/upper/etc
 		mkdir -p "$etc/cluster" "$etc/corosync" "$LAB_DIR/n$k/upper/var/log/cluster"
 		install -m 640 "$2" "$etc/cluster/cluster.conf"
-		"$LAB_BUILD/usr/sbin/haobox" config corosync --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null || die "$2: no corosync.conf can be made of it"
+		# The second spelling is that of commits from before 0.3.0, with which some benches compare.
+		"$haobox" config corosync --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null ||
+			"$haobox" corosync-conf --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null ||
+			die "$2: no corosync.conf can be made of it"
 		echo "$units" >"$LAB_DIR/n$k/enable"
 	done
 }
