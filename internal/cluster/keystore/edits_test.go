@@ -77,6 +77,35 @@ func TestRepair_NothingIsLost(t *testing.T) {
 	}
 }
 
+// TestRepair_KeyFromBeforeAChange: the record is written before the key file, so a failure can leave the old key in
+// the file. Status must not blame a person for that.
+func TestRepair_KeyFromBeforeAChange(t *testing.T) {
+	t.Parallel()
+	changedAt := time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC)
+	for name, tt := range map[string]struct {
+		key       string
+		writtenAt time.Time
+		undone    bool
+	}{
+		"the new key was never written":    {"k", changedAt.Add(-time.Hour), false},
+		"the old key was put back":         {"k", changedAt.Add(time.Hour), true},
+		"another key was copied with date": {"o", changedAt.Add(-time.Hour), true},
+	} {
+		record := recordOf(secrets.KeyID, string(valueOf("k")))
+		record.Set(secrets.KeyID, valueOf("n"), secrets.Origin{Time: changedAt})
+		s := nodeWith(t, record)
+		put(s, secrets.KeyID, string(valueOf(tt.key)))
+		must(0, os.Chtimes(s.Env.FS.Path(secrets.KeyPath), time.Time{}, tt.writtenAt))
+		must(0, s.Repair(t.Context()))
+		if onDisk(s, secrets.KeyID) != string(valueOf("n")) {
+			t.Errorf("%s: the file does not have the new key", name)
+		}
+		if diff := cmp.Diff([]Copy{{Of: secrets.KeyPath, Undone: tt.undone}}, s.Copies()); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+}
+
 // TestCopies_End: damage is mentioned for a while, and an undone change until the file gets a new value.
 func TestCopies_End(t *testing.T) {
 	t.Parallel()

@@ -26,6 +26,13 @@ func (s Store) SetKey(ctx context.Context, key []byte, by secrets.Origin) error 
 	})
 }
 
+// missedWrite reports whether the file of e still has the key from before a change, because writing the new one has
+// failed or was interrupted. found is its content. An earlier key that a person has put back is in a newer file.
+func (s Store) missedWrite(e secrets.Entry, found []byte) bool {
+	info, err := s.Env.FS.Stat(e.Path())
+	return err == nil && e.Replaces(found) && info.ModTime().Before(e.Time)
+}
+
 // ReleaseKey takes the key out of this node's record if the administrator has taken charge of it, as by naming a key
 // file in cluster.conf. The file stays.
 func (s Store) ReleaseKey(ctx context.Context, conf *config.Config) error {

@@ -295,7 +295,8 @@ func (s Store) writeFile(old, e secrets.Entry) (line string, err error) {
 		return s.replace(old, e, found)
 	// The value is the same as before. A file that has only lost its end was cut by a failure, and not by a person.
 	case s.mayRepair(e):
-		byPerson := !bytes.HasPrefix(e.Value, found)
+		wasCut := bytes.HasPrefix(e.Value, found)
+		byPerson := !wasCut && !s.missedWrite(e, found)
 		return s.repair(e, found, byPerson), nil
 	}
 	return "", nil
