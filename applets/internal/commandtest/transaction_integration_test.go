@@ -97,12 +97,18 @@ func awaitFile(t *testing.T, n changeable, name string) {
 	cmdtest.Eventually(t, func() error { _, err := os.Stat(n.Root + name); return err })
 }
 
-// beginApply begins to give the service another script. wait returns the output of the command, which must fail.
+// beginApply begins to give the service another script.
 func (c threeNodes) beginApply(t *testing.T, script string) (signal func(syscall.Signal), wait func() string) {
+	t.Helper()
+	return c.beginApplyOf(t, strings.Replace(c.conf, "/good", script, 1))
+}
+
+// beginApplyOf begins to apply a file on n1. wait returns the output of the command, which must fail.
+func (c threeNodes) beginApplyOf(t *testing.T, conf string) (signal func(syscall.Signal), wait func() string) {
 	t.Helper()
 	var out strings.Builder
 	cmd := c.n1.Command("haobox", "config", "apply", "-")
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(strings.Replace(c.conf, "/good", script, 1)), &out, &out
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(conf), &out, &out
 	err := cmd.Start()
 	if err != nil {
 		t.Fatal(err)
@@ -329,6 +335,36 @@ func TestTransaction_OutlivesItsLeader(t *testing.T) {
 		return errors.New("no member has taken the change over")
 	})
 	c.awaitRollback(t)
+}
+
+// The leader is killed during the preflight. The next change must not meet what the members have prepared for this
+// one, such as a running qdiskd. They cannot discard that by themselves while the next change is in progress.
+func TestTransaction_IsDiscardedOnAllMembers(t *testing.T) {
+	t.Parallel()
+	c := startThree(t)
+	all := []changeable{c.n1, c.n2, c.n3}
+	for _, n := range all {
+		n.Write("/hold", "")
+		n.Write("/usr/sbin/fence_slow", "#!/bin/sh\nwhile [ -e "+n.Root+"/hold ]; do sleep 0.05; done\n")
+	}
+	_, wait := c.beginApplyOf(t, strings.Replace(c.conf, "fence_test", "fence_slow", 1))
+	for _, n := range all {
+		awaitFile(t, n, "/run/haobox/change.json")
+	}
+	c.n1.Worker().Signal(syscall.SIGKILL)
+	wait()
+	for _, n := range all {
+		n.release()
+	}
+
+	c.n2.run(0, c.conf, "config apply -", "unchanged")
+	for _, n := range all {
+		for _, name := range []string{"/run/haobox/change.json", "/run/haobox/cluster.conf.next"} {
+			if n.read(name) != "" {
+				t.Errorf("%s still has %s", n.Name, name)
+			}
+		}
+	}
 }
 
 func TestTransaction_TriesSecrets(t *testing.T) {

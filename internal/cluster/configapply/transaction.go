@@ -400,7 +400,7 @@ func (t *transaction) end(ctx context.Context, result string) {
 // resume finishes a pending change whose leader is gone. The caller has the turn. The running version shows how far
 // the change had come on this node:
 //
-//   - It is older than the change. The change is undone here.
+//   - It is older than the change. The change is undone on all members that have not activated it.
 //   - It is that of the change. The remaining steps and the verification follow.
 //   - It is the next one, with the old content. The rollback is finished.
 //   - It is any other. A later change has replaced this one, so its record is dropped.
@@ -424,10 +424,7 @@ func (op *operation) resume(ctx context.Context) {
 	case running.Version < p.Version:
 		// If another member has already activated the file, that member will propose it again.
 		op.infof("version %d from %s was never activated here; discarding it", p.Version, p.Origin.Node)
-		next, _ := op.load(NextPath, "checked configuration") // Without that file, there is no step to undo.
-		err = op.undo(ctx, a.origin.Node, running, cmp.Or(next, running))
-		op.withdraw(p.Version)
-		err = errors.Join(err, t.restore(ctx), t.giveBack(ctx))
+		err = t.discard(ctx, a, running)
 	case running.Version == p.Version:
 		op.infof("finishing the change to version %d, which %s began", p.Version, p.Origin.Node)
 		err = t.finish(ctx, a, running)
@@ -442,6 +439,28 @@ func (op *operation) resume(ctx context.Context) {
 	if err != nil {
 		op.notify(Info, err.Error())
 	}
+}
+
+// discard undoes a change that a lost leader has not brought into force on this node. It has the other members undo
+// their steps too. They cannot do that by themselves while this process has the turn, so its next change would meet
+// what they have left, such as a qdiskd that is in no configuration. A member that has activated the file keeps it.
+func (t *transaction) discard(ctx context.Context, a *activation, running *config.Config) error {
+	next, _ := t.load(NextPath, "checked configuration") // Without that file, there is no step to undo.
+	err := t.undo(ctx, a.origin.Node, running, cmp.Or(next, running))
+	t.withdraw(t.pending.Version)
+	err = errors.Join(err, t.restore(ctx), t.giveBack(ctx))
+	if err != nil {
+		return err // The other members keep their records, so that one of them tries again.
+	}
+	if !a.before.Quorate {
+		return nil // The change may be going on in the part of the cluster that has quorum.
+	}
+	err = a.callMembers(ctx)
+	if err != nil {
+		return err
+	}
+	undo := Order{Step: confchange.Undo, Version: t.pending.Version, Limit: stepLimit, Origin: t.pending.Origin}
+	return a.failures(undo.Step, a.ask(ctx, undo, a.withoutLocal(a.nodes)...))
 }
 
 // finish does the steps that a lost leader has left undone, and verifies the change, which is in force on this node.
