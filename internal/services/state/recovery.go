@@ -132,6 +132,10 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		return
 	}
 	policy := lc.recoveryFor(r, r.OwnRecovery)
+	if instance := lc.failedWith(r); instance != nil && policy != recoverDisable {
+		lc.awaitInstance(r, instance)
+		return
+	}
 	exhausted := lc.failures.exhausted(r, owner) // It has failed too often on this node.
 	why := "recovery policy " + policy.String() + ordinal(r)
 	if r.HealthCheck.Disrupted {
@@ -185,6 +189,29 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 	default:
 		lc.restartInPlace(r, owner, why)
 	}
+}
+
+// awaitInstanceVersion is the first version of the protocol in which a failed service waits for its instance.
+const awaitInstanceVersion = 9
+
+// failedWith returns an instance of a clone that a failed service needs on its node, and that is being restarted too.
+// It returns nil if there is none, or if the service does not have depend_mode="ordered".
+func (lc *lifecycle) failedWith(r *Record) *Record {
+	if lc.Version < awaitInstanceVersion {
+		return nil
+	}
+	return lc.constraints.restartingBelow(r)
+}
+
+// awaitInstance leaves a failed service stopped until the restart of its instance has ended. The same happens if the
+// check of the instance is the first to find the failure, so the order of the two checks makes no difference.
+func (lc *lifecycle) awaitInstance(r, instance *Record) {
+	r.EndAttempt()
+	r.AwaitStart(lc.event())
+	lc.addDecision(Decision{
+		Service: r.Name, From: api.ServiceRecovering, To: api.ServiceStopped, Why: "waiting for " + instance.Name,
+	})
+	lc.replyToRequester(r, api.ResultDepend)
 }
 
 // restartInPlace counts a restart, and starts a failed service again on the node where it has failed. If that node may
