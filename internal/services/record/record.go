@@ -140,6 +140,9 @@ type Record struct {
 	// KeepsNode says that a change has stopped the service without changing those rules, so that it starts again on
 	// LastOwner. It ends when the service has started.
 	KeepsNode bool `cbor:"48,keyasint,omitempty" since:"9"`
+	// FailedPrimary is the node on which a service that promotes an instance was started and has failed, or 0. It is
+	// kept only while the recovery from that failure goes on there without a break. Any further stop clears it.
+	FailedPrimary cluster.NodeID `cbor:"49,keyasint,omitempty" since:"9"`
 	// StoppedByHand says that a person has stopped the service. Changes of other services do not start it.
 	StoppedByHand bool `cbor:"22,keyasint,omitempty"`
 	// Displacing says that a weaker exclusive service was told to stop for this one, which has not started since.

@@ -184,6 +184,7 @@ func (r *Record) BeginStop(ev Event, next AfterStop) {
 	// A service that is stopped to be removed does not stay frozen.
 	r.setFlag(api.FlagFrozen, r.Frozen() && next != AfterStopRemove)
 	r.AfterStop, r.Revertible = next, false
+	r.ForgetFailedPrimary()
 	r.assign(ev, TaskStop)
 }
 
@@ -192,8 +193,22 @@ func (r *Record) BeginRecovery(ev Event, next AfterStop, policy string) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceRecoverable, r.owner())
 	r.AfterStop, r.OwnRecovery, r.Revertible = next, policy, false
+	r.ForgetFailedPrimary()
 	r.assign(ev, TaskStop)
 }
+
+// failedPrimarySince is the first version of the members' protocol that has Record.FailedPrimary.
+const failedPrimarySince = 9
+
+// NoteFailedPrimary notes that the stop which has just begun follows a failure of the primary on the owner.
+func (r *Record) NoteFailedPrimary(ev Event) {
+	if ev.Version >= failedPrimarySince {
+		r.FailedPrimary = r.Owner
+	}
+}
+
+// ForgetFailedPrimary makes the next promotion an ordinary one, even if it is on the node of the last.
+func (r *Record) ForgetFailedPrimary() { r.FailedPrimary = 0 }
 
 // ResumeStop gives the present stop to a new process of the owner. Users see no change, so it publishes nothing.
 func (r *Record) ResumeStop(ev Event, owner cluster.Member) {

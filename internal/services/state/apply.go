@@ -334,6 +334,7 @@ func (s *State) isolated(r *Record) bool {
 // the next message continues the work.
 func (s *State) settle() {
 	defer func() { clear(s.dirty) }()
+	defer s.lifecycle.notifier.endRecoveries()
 	if s.MaintenanceUntil != 0 {
 		defer s.overrides.endFinishing()
 	}

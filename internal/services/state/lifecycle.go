@@ -79,7 +79,11 @@ func (lc *lifecycle) stop(r *Record, next record.AfterStop) {
 // stopToRecover is stop after a failure. policy replaces the recovery policy, unless it is "".
 func (lc *lifecycle) stopToRecover(r *Record, next record.AfterStop, policy string) {
 	lc.log(r.Owner, platform.LevelNotice, r, "Stopping service %s", r.Name)
+	primaryFailed := len(lc.PolicyOf(r).Roles) > 0 && r.State == api.ServiceStarted
 	r.BeginRecovery(lc.event(), next, policy)
+	if primaryFailed && next == record.AfterStopRecover {
+		r.NoteFailedPrimary(lc.event())
+	}
 	// A disrupted service was stopped for a health check, and has not worked since. If this stop fails, the owner must
 	// start it again instead of leaving it failed. BeginRecovery has cleared r.Revertible, and Disrupt sets it again.
 	if r.HealthCheck.Disrupted {

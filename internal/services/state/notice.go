@@ -45,8 +45,8 @@ const (
 	after  moment = true
 )
 
-// notifier derives the notices from the starts and stops of instances and roles. It adds them to the effects, and
-// changes no record.
+// notifier derives the notices from the starts and stops of instances and roles. It adds them to the effects. Of
+// the records, it changes only FailedPrimary.
 type notifier struct {
 	*Journal
 	constraints *Constraints
@@ -88,7 +88,7 @@ func (nt *notifier) notify(r *Record, when moment, task record.Task, on cluster.
 }
 
 // changeOfRole describes the whole change that a task of a role belongs to. Agents recognize a switchover because
-// both lists are filled.
+// both lists are filled, and the recovery of a primary because both name the same node.
 func (nt *notifier) changeOfRole(
 	r *Record, task record.Task, on cluster.NodeID,
 ) (operation string, demote, promote []string) {
@@ -99,6 +99,9 @@ func (nt *notifier) changeOfRole(
 		return []string{nt.NodeName(id)}
 	}
 	if task == record.TaskStart {
+		if r.FailedPrimary == on {
+			return "promote", name(on), name(on)
+		}
 		// Origin is the node that a relocation has left. Only the first start after that is a switchover.
 		if r.Origin != r.LastOwner {
 			return "promote", nil, name(on)
@@ -116,6 +119,44 @@ func (nt *notifier) changeOfRole(
 		promote = name(nt.placer.placeAfterStop(r, append(slices.Clone(r.Tried), on), r.Target, assumptions{}))
 	}
 	return "demote", name(on), promote
+}
+
+// endRecoveries forgets each failed primary whose recovery on its own node has ended or was interrupted. It runs after
+// every message that may have changed something.
+//
+// Pacemaker demotes, restarts and promotes a failed primary in one transition, so its notice of the promotion still
+// names that node as promoted. The agent pgsqlms then skips its election, which the restarted primary would lose to a
+// standby with fewer commits. But if anything else has happened in between, only the election can find the newest data.
+func (nt *notifier) endRecoveries() {
+	for _, clone := range nt.relations.promoted {
+		for _, r := range nt.Promoters(clone) {
+			if r.FailedPrimary != 0 && !nt.recoversInPlace(r, clone) {
+				r.ForgetFailedPrimary()
+			}
+		}
+	}
+}
+
+// recoversInPlace reports whether a role is on its way to promoting the instance of a clone on r.FailedPrimary again,
+// and no other instance can have been promoted since the failure.
+func (nt *notifier) recoversInPlace(r *Record, clone string) bool {
+	promotesAnother := func(x *Record) bool { return x.Task == record.TaskStart && x.Owner != r.FailedPrimary }
+	instance := nt.RecordOn(clone, r.FailedPrimary)
+	switch {
+	case slices.ContainsFunc(nt.Promoters(clone), promotesAnother):
+		return false
+	case nt.Unmanaged(r), !r.LocationKnown: // A person, or another part of the cluster, may promote one unseen.
+		return false
+	case instance == nil, nt.OwnerLost(instance):
+		return false
+	case r.Task == record.TaskStop, r.Task == record.TaskStart:
+		return !nt.OwnerLost(r)
+	case r.State != api.ServiceStopped, r.StoppedByHand:
+		return false
+	case nt.upOnOwner(instance): // The role may still have to wait, as for the start of another instance.
+		return nt.constraints.Predecessor(r) != nil
+	}
+	return nt.constraints.restartingBelow(r) != nil
 }
 
 // newNotice returns a notice to the running instances of a clone. Its Promoted leaves out what r itself has promoted.

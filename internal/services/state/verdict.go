@@ -283,6 +283,7 @@ func (rf *refresher) recoverMissing(r *Record, atOwner record.ProbeResult) {
 			r.MarkProbed()
 		}
 		rf.lifecycle.stopToRecover(r, record.AfterStopRecover, "")
+		r.ForgetFailedPrimary() // While nobody was looking, a person may have promoted another instance.
 	}
 }
 

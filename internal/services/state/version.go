@@ -10,7 +10,7 @@ const (
 	//   - the temporary standby, and the outages in Readiness;
 	//   - record.Blame, record.Reevaluation, and bans that double in length;
 	//   - the kind of a checked page's last answer, and the recovery from failed health checks (disruption.go);
-	//   - the wait of a failed service for the restart of its instance (awaitInstance);
+	//   - the wait of a failed service for the restart of its instance (awaitInstance), and Record.FailedPrimary;
 	//   - the cluster time in the stamp that begins each message.
 	Version = 9
 	// Oldest is the oldest version that this release knows, that of release 0.3.0.
