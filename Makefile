@@ -22,7 +22,8 @@ demo test test-integration snapshot: GOFLAGS += '-gcflags=all=-dwarf=false -c=1 
 FAST_GC := GOGC=400
 
 # The tag leaves out a Markdown parser that nothing calls, but that each start would initialize. internal/sourcelint has it too.
-BUILD = $(FAST_GC) go build -tags urfave_cli_no_docs -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
+BUILD_TAGS := -tags urfave_cli_no_docs
+BUILD = $(FAST_GC) go build $(BUILD_TAGS) -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
 # $(call SIGN,FILES) signs if there is a KEY. Without files, it only checks the key.
 SIGN = $(if $(KEY),tools/sign '$(KEY)' $(1) >/dev/null)
 GATE := bin/tools/testgate
@@ -167,9 +168,10 @@ uninstall: build ## remove what install put there, but for configuration
 demo: compile build ## add a service to two nodes, log one off, and ask why the service has moved
 	@bin/haobox demo
 
+# This has the tags of "build", which would otherwise compile each package that uses urfave/cli a second time.
 compile:
 	@echo 'Compiling haobox. The first time, that is about 480 packages.'
-	@$(FAST_GC) tools/progress go build -v ./applets
+	@$(FAST_GC) tools/progress go build -v $(BUILD_TAGS) ./applets
 
 # "make check" runs go vet, so the tests do not.
 GO_TEST = $(FAST_GC) tools/progress go test -vet=off -parallel 8 -timeout $(TEST_TIMEOUT)
