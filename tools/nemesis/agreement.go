@@ -41,9 +41,14 @@ func (c conf) withPager() conf {
 	return c.replace(`</cluster>`, `<logging><alert name="page" program="/lab/page"/></logging>`+"\n$0")
 }
 
-// installPager puts the program there that withPager names.
+// installPager puts the program there that withPager names. Call it before the nodes boot: they send alerts while they
+// start, and status stays red after one that was not delivered.
 func (l *lab) installPager() error {
-	return os.WriteFile(filepath.Join(l.dir, "shared", "page"), []byte(pager), 0o755)
+	shared := filepath.Join(l.dir, "shared")
+	if err := os.MkdirAll(shared, 0o755); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(shared, "page"), []byte(pager), 0o755)
 }
 
 // startConsole starts luci, and keeps the password of its administrator.

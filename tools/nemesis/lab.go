@@ -297,10 +297,11 @@ func (l *lab) up(cluster shape, identity, hardened bool) (conf, error) {
 	}
 	upEnv = append(upEnv, "LAB_PLAIN="+plain)
 	l.write("first.conf", string(c))
-	if _, err := l.run(l.ctx, labLimit, upEnv, l.script, "up", count, l.dir+"/first.conf"); err != nil {
+	if err := l.installPager(); err != nil {
 		return c, err
 	}
-	return c, l.installPager()
+	_, err = l.run(l.ctx, labLimit, upEnv, l.script, "up", count, l.dir+"/first.conf")
+	return c, err
 }
 
 func (l *lab) makeKey(nodes []string) error {
