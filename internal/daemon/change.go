@@ -160,11 +160,11 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 	return active
 }
 
-// Victims returns the nodes that fenced has to fence, and whether this node has ever been an established member
-// of the fence domain.
-func (c localDaemons) Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error) {
-	domain, err := c.client.FenceDomain(ctx)
-	return domain.Victims, domain.Established, translateNotRunning(err)
+// FenceDomain returns what fenced knows of the nodes.
+func (c localDaemons) FenceDomain(ctx context.Context) (configapply.FenceDomain, error) {
+	d, err := c.client.FenceDomain(ctx)
+	domain := configapply.FenceDomain{Established: d.Established, Members: d.Members, Victims: d.Victims}
+	return domain, translateNotRunning(err)
 }
 
 // SetMaintenance suspends fencing and recovery for a length of time, and returns the function that ends this early.

@@ -144,8 +144,13 @@ func (n *Node) liveCluster(ctx context.Context, old, next *config.Config) (live 
 	removesNodes := slices.ContainsFunc(old.Nodes, func(node config.Node) bool { return next.Node(node.Name) == nil })
 	if removesNodes {
 		live.Unfenced, err = n.unfenced(ctx, live.Members)
+		if err != nil {
+			return live, err
+		}
 	}
-	live.CutOff = !status.Quorate && n.hasLostMembers(ctx)
+	if !status.Quorate {
+		live.CutOff, err = n.hasLostMembers(ctx, live.Members)
+	}
 	return live, err
 }
 
@@ -196,14 +201,20 @@ func (n *Node) keyChanges(old, next *config.Config) bool {
 
 // hasLostMembers reports whether this node has been a working member of the fence domain, and other nodes have failed
 // since. Having victims is not enough, because a node that waits for its first quorum has them too.
-func (n *Node) hasLostMembers(ctx context.Context) bool {
-	victims, joined, err := n.Daemons.Victims(ctx)
-	return err == nil && joined && len(victims) > 0
+func (n *Node) hasLostMembers(ctx context.Context, members []int) (bool, error) {
+	domain, err := n.Daemons.FenceDomain(ctx)
+	if errors.Is(err, ErrDaemonNotRunning) {
+		return false, nil
+	}
+	if err != nil {
+		return false, fmt.Errorf("check whether this node, which has no quorum, was cut off from the others: %w", err)
+	}
+	return domain.Established && len(domain.failed(members)) > 0, nil
 }
 
-// unfenced returns the victims of fenced, and the absent nodes that still own a service.
+// unfenced returns the nodes that are to be fenced, and the absent nodes that still own a service.
 func (n *Node) unfenced(ctx context.Context, members []int) (ids []int, err error) {
-	victims, _, fencedErr := n.Daemons.Victims(ctx)
+	domain, fencedErr := n.Daemons.FenceDomain(ctx)
 	owners, rgmanagerErr := n.Daemons.ServiceOwners(ctx)
 	failures := slices.DeleteFunc([]error{fencedErr, rgmanagerErr}, func(err error) bool {
 		return errors.Is(err, ErrDaemonNotRunning)
@@ -212,9 +223,7 @@ func (n *Node) unfenced(ctx context.Context, members []int) (ids []int, err erro
 	if err != nil {
 		return nil, fmt.Errorf("check whether all failed nodes are fenced: %w", err)
 	}
-	for _, id := range victims {
-		ids = append(ids, int(id))
-	}
+	ids = domain.failed(members)
 	for _, id := range owners {
 		if !slices.Contains(members, int(id)) {
 			ids = append(ids, int(id))

@@ -3,6 +3,7 @@ package configapply
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -54,9 +55,8 @@ type Daemons interface {
 	// ActiveServices returns the services that may be active on some node, and the version that the cluster manages
 	// them by. That is 0 if rgmanager is not a working member.
 	ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error)
-	// Victims returns the nodes that fenced has to fence. joined says whether this node has ever been a working member
-	// of the fence domain.
-	Victims(ctx context.Context) (victims []cluster.NodeID, joined bool, err error)
+	// FenceDomain returns what fenced knows of the nodes.
+	FenceDomain(ctx context.Context) (FenceDomain, error)
 	// SetMaintenance suspends fencing and recovery for at most length, or until end is called. Neither of the two
 	// overrides a maintenance mode that a person has set, and both succeed if the daemons are not running.
 	SetMaintenance(ctx context.Context, length time.Duration, reason string) (end func() error, err error)
@@ -64,6 +64,31 @@ type Daemons interface {
 	Disk(ctx context.Context) (DiskStatus, error)
 	// CheckFenceByDisk returns nil if qdiskd could fence a member now.
 	CheckFenceByDisk(ctx context.Context, node string) error
+}
+
+// FenceDomain is what fenced knows of the nodes. It may be older than the caller's view of the membership.
+type FenceDomain struct {
+	// Established says whether this node has ever been a working member of the domain.
+	Established bool
+	// Members are the nodes in the domain, and Victims those that fenced has to fence.
+	Members, Victims []cluster.NodeID
+}
+
+// failed returns the ids of the nodes that have failed, and are not known to be off. members are those of the engine.
+//
+// fenced may not have seen the newest membership yet. A change that begins just after a split waits for that
+// membership, and so learns of it at the same moment. A node that stops in order leaves the domain first, so one that
+// is still in the domain, but no member of the engine, is about to become a victim.
+func (d FenceDomain) failed(members []int) (ids []int) {
+	for _, id := range d.Victims {
+		ids = append(ids, int(id))
+	}
+	for _, id := range d.Members {
+		if !slices.Contains(members, int(id)) {
+			ids = append(ids, int(id))
+		}
+	}
+	return ids
 }
 
 // DiskStatus is what qdiskd sees on the quorum disk.

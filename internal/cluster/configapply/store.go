@@ -183,7 +183,7 @@ func (n *Node) OwnCluster(ctx context.Context) *config.Config {
 		return nil
 	}
 	if errors.Is(unreadable, fs.ErrNotExist) {
-		_, _, err = n.Daemons.Victims(ctx) // This call only finds out whether fenced answers.
+		_, err = n.Daemons.FenceDomain(ctx) // This call only finds out whether fenced answers.
 		if err != nil {
 			return nil
 		}

@@ -490,7 +490,7 @@ func (n *Node) Preflight(ctx context.Context, next *config.Config) Findings {
 		return Findings{}
 	}
 	// These two calls only test whether fenced or rgmanager is running.
-	_, _, err := n.Daemons.Victims(ctx)
+	_, err := n.Daemons.FenceDomain(ctx)
 	if errors.Is(err, ErrDaemonNotRunning) {
 		_, _, err = n.Daemons.Changeover(ctx)
 	}
