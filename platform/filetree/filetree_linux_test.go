@@ -13,8 +13,9 @@ import (
 func copied(t *testing.T, script string) (original, duplicate filetree.Tree) {
 	t.Helper()
 	dir := t.TempDir()
+	// The time of the large file is a whole second, because the cp of BusyBox drops the fraction.
 	cmd := exec.Command("sh", "-ec", `mkdir -p a/sub; cd a; echo one >sub/file; echo two >x; ln x y; ln -s x link
-mkfifo fifo; truncate -s 64M sparse; cp -a . ../b; cd ../b; `+script)
+mkfifo fifo; truncate -s 64M sparse; touch -t 202001010000 sparse; cp -a . ../b; cd ../b; `+script)
 	cmd.Dir = dir
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)

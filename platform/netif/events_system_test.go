@@ -164,6 +164,10 @@ func TestEvents_InterfaceChanges(t *testing.T) {
 			"ip addr add 2001:db8::9/64 dev v1 nodad"
 		ipv6 = " >/proc/sys/net/ipv6/conf/v1/"
 	)
+	// The shell of BusyBox prefers its own ip, which cannot name the peer of a veth.
+	ip, err := exec.LookPath("ip")
+	must(t, err)
+	useIproute2 := "ip() { " + ip + ` "$@"; }; `
 	inOrder := cmpopts.SortSlices(func(a, b platform.LinkAddr) bool { return fmt.Sprint(a) < fmt.Sprint(b) })
 	for _, script := range []string{
 		create + fill, "ip addr flush dev v1", fill, "ip link set v2 down", "ip link set v2 up",
@@ -175,7 +179,8 @@ func TestEvents_InterfaceChanges(t *testing.T) {
 		"ip link add br1 type bridge; ip link set v1 master br1", "ip link del br1", "ip link del v1",
 	} {
 		lab.In("n1", func() {
-			if out, err := exec.CommandContext(t.Context(), "sh", "-ec", script).CombinedOutput(); err != nil {
+			out, err := exec.CommandContext(t.Context(), "sh", "-ec", useIproute2+script).CombinedOutput()
+			if err != nil {
 				t.Fatalf("%s: %v\n%s", script, err, out)
 			}
 		})
