@@ -43,6 +43,7 @@ func (h *daemonHost) AskStatus(agent method.Start, ended func(method.Ended)) (ki
 	ctx, cancel := context.WithCancel(h.ctx)
 	go func() {
 		defer cancel()
+		h.awaitExchange(ctx)
 		h.awaitSecrets(ctx)
 		e := h.routineAgents().AskStatus(ctx, agent)
 		h.d.Loop.Post(func() { ended(e) })

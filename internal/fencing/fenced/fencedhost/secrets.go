@@ -35,12 +35,15 @@ import (
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
-	// firstSyncLimit is how long agents wait after a start for the members' secrets. Ours: an exchange takes
-	// milliseconds.
+	// firstSyncLimit is how long agents wait for the members' secrets after a start, and proofs after a join. Ours: an
+	// exchange takes milliseconds.
 	firstSyncLimit = 5 * time.Second
+	// syncPoll is how often a proof looks whether that exchange is over. Ours.
+	syncPoll = 20 * time.Millisecond
 	// The pause after an exchange that has failed doubles from firstSharePause up to maxSharePause. Ours.
 	firstSharePause = time.Second
 	maxSharePause   = 2 * time.Minute
@@ -57,6 +60,9 @@ type secretSync struct {
 	firstDone chan struct{}
 	// quorate says that this node has quorum, so the key that it runs with is that of the cluster.
 	quorate atomic.Bool
+	// joins counts the views in which a fenced has joined. exchangedJoins is what it was at the beginning of the last
+	// exchange that has ended.
+	joins, exchangedJoins atomic.Int64
 
 	mu sync.Mutex
 	// seen is the result of secretsDigest after the last exchange, and problems is what that could not repair.
@@ -88,7 +94,28 @@ func (s *secretSync) observe(ev cluster.Event) {
 		s.quorate.Store(q.Quorate)
 	}
 	if v, is := ev.(cluster.View); is && len(v.Joined) > 0 {
+		s.joins.Add(1)
 		s.request()
+	}
+}
+
+// beginExchange returns the function that marks the end of an exchange which begins now.
+func (s *secretSync) beginExchange() (end func()) {
+	joins := s.joins.Load()
+	return func() { s.exchangedJoins.Store(joins) }
+}
+
+// hasAskedAll reports whether an exchange has begun and ended since the last join.
+func (s *secretSync) hasAskedAll() bool { return s.exchangedJoins.Load() == s.joins.Load() }
+
+// awaitExchange comes before a proof. A node that has started alone gets a new password only from the members that it
+// meets later. Their join also makes it prove its fencing, which would fail with the old one. A fencing does not wait
+// for this, because the exchange may be waiting for the victim.
+func (h *daemonHost) awaitExchange(ctx context.Context) {
+	for range platform.Poll(ctx, h.d.Env.Clock, syncPoll, firstSyncLimit) {
+		if h.secrets.hasAskedAll() {
+			return
+		}
 	}
 }
 
@@ -170,8 +197,10 @@ func (h *daemonHost) shareOnce(exchanged func()) error {
 	releaseErr := store.ReleaseKey(h.ctx, conf) // This drops corosync's key from the record if a person manages it.
 	repairErr := store.Repair(h.ctx)            // The other files are repaired even if the key was not released.
 	seen := h.secretsDigest()                   // What changes from here on leads to another exchange.
+	endExchange := h.secrets.beginExchange()
 	survey, err := h.exchangeIfNeeded(store, conf)
 	h.noticeSecrets()
+	endExchange()
 	exchanged()
 	inventory := survey.Inventory(conf)
 	// The faults name each member that could not be asked. They may replace err, which only leads to a retry and to a
