@@ -38,6 +38,10 @@ type Target struct {
 	PID  int
 }
 
+// MissesEarlierLoss reports whether a Watcher stays silent if the target is gone before it is watched. For a process
+// or a mount, it reports that at once.
+func (t Target) MissesEarlierLoss() bool { return t.Kind == Address || t.Kind == Unit }
+
 // MaxTargets bounds the targets of one Watcher. Our choice: 1,000 services with a
 // few resources each stay far below it; each process costs a descriptor.
 const MaxTargets = 16384

@@ -167,11 +167,6 @@ func (x *resourceWatch) watchService(service string) {
 			}
 		}
 		x.setTargets(key, []watch.Target{t})
-		if t.Kind == watch.Address {
-			// The agent "ip" looks for a conflict on the network after its start has returned. It may have given the
-			// address up before the watch began, so check once now.
-			x.host.d.Loop.Post(func() { x.check(key) })
-		}
 	}
 	for _, after := range scanDelays {
 		x.scanAfter(after)
@@ -196,10 +191,16 @@ func (x *resourceWatch) check(key string) {
 	}
 }
 
+// setTargets watches t for a resource. A target may have gone since the start of that resource: a unit can die while
+// the rest of its service starts, and the agent "ip" gives an address up if it finds a conflict later. Where the
+// watcher would miss that, the resource is checked once now.
 func (x *resourceWatch) setTargets(key string, t []watch.Target) {
 	if err := x.watcher.Set(key, t); err != nil {
 		_, id, _ := strings.Cut(key, "\n")
 		x.host.logResource(slog.LevelDebug, x.serviceOf[key], id, err.Error())
+	}
+	if slices.ContainsFunc(t, watch.Target.MissesEarlierLoss) {
+		x.host.d.Loop.Post(func() { x.check(key) })
 	}
 }
 
