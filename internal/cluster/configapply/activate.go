@@ -297,8 +297,8 @@ func (a *activation) prepareAndLead(ctx context.Context, prepare func() error) e
 	return nil
 }
 
-// checkAttendance fails if the change needs all members, and one of them has no daemon that takes orders. It also fails
-// if members were lost after a new change was checked: they may be the part of the cluster that has quorum.
+// checkAttendance fails if the change needs all members, and one of them has no daemon that takes orders. It also
+// fails if members were lost after a new change was checked: they may be the part of the cluster that has quorum.
 func (a *activation) checkAttendance() error {
 	var silent []string
 	for _, n := range a.before.Nodes {
@@ -308,8 +308,8 @@ func (a *activation) checkAttendance() error {
 	}
 	hasNewMembership := a.orders.view.Ring.Seq > a.before.Ring.Seq
 	if silent != nil && hasNewMembership && a.isNewChange() {
-		return fmt.Errorf("the membership has changed since the file was checked, and this node no longer reaches %s: "+
-			`see "haobox status", and try again`, strings.Join(silent, ", "))
+		return fmt.Errorf("the membership has changed since the file was checked, and this node no longer "+
+			`reaches %s: see "haobox status", and try again`, strings.Join(silent, ", "))
 	}
 	needsSteps := func(d confchange.Difference) bool { return d.Class == confchange.Steps }
 	isNewProposal := a.proposed && a.isNewChange()

@@ -126,7 +126,7 @@ func (nt *notifier) changeOfRole(
 //
 // Pacemaker demotes, restarts and promotes a failed primary in one transition, so its notice of the promotion still
 // names that node as promoted. The agent pgsqlms then skips its election, which the restarted primary would lose to a
-// standby with fewer commits. But if anything else has happened in between, only the election can find the newest data.
+// standby with fewer commits. But if anything else has happened meanwhile, only the election can find the newest data.
 func (nt *notifier) endRecoveries() {
 	for _, clone := range nt.relations.promoted {
 		for _, r := range nt.Promoters(clone) {
