@@ -26,7 +26,8 @@ const (
 type Patience map[string]int
 
 // learn adjusts the factor of a device after its agent has run for the time took. A missed limit doubles the factor.
-// A quick end or a refused connection resets it. Any other slow failure doubles it only up to maxUnclearFactor.
+// A quick end or a refused connection resets it. Any other slow failure doubles it only up to maxUnclearFactor, and
+// not at all in a probe.
 func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	doubled := 2 * max(s.LimitFactor, 1)
 	// Either the agent was killed at its limit, or its message says that one of its own limits has run out.
@@ -40,6 +41,8 @@ func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 		p[s.Device] = min(doubled, maxFactor)
 	case took < slowRun, api.CauseConnectionRefused.In(ev.Detail):
 		delete(p, s.Device)
+	case s.Probe:
+		return // Fencing is about to begin, and its first attempt would wait twice as long for a device that is gone.
 	default:
 		p[s.Device] = min(doubled, maxUnclearFactor)
 	}

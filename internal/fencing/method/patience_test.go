@@ -39,6 +39,22 @@ func TestPatience(t *testing.T) {
 	}
 }
 
+// When a site is lost, the probe of a silent node cannot reach its hypervisor. That must not delay the node's next
+// fence method. A probe that has reached a slow device still counts.
+func TestPatience_Probe(t *testing.T) {
+	t.Parallel()
+	for detail, want := range map[string]int{
+		"Unable to connect/login":            0,
+		"Connection timed out: z: no answer": 2,
+	} {
+		p := Patience{}
+		p.learn(Start{Device: "z", Probe: true}, Ended{Exit: 1, Detail: detail}, time.Minute)
+		if p["z"] != want {
+			t.Errorf("%s: the factor is %d, want %d", detail, p["z"], want)
+		}
+	}
+}
+
 // The agent of a slow device runs longer, up to the default limit.
 func TestPatience_Limit(t *testing.T) {
 	t.Parallel()
