@@ -106,7 +106,8 @@ release: ## all that a release has, with SBOMs, BUILDINFO and SHA256SUMS, in dis
 	rm -rf dist/release && mkdir dist/release
 	cp dist/packages/* dist/source/* $(addprefix dist/haobox-,$(subst /,-,$(DIST))) dist/release/
 	$(call SIGN,dist/release/*.src.rpm dist/release/*.aix*.rpm)
-	cd dist/release && go version -m $(addprefix haobox-,$(subst /,-,$(DIST))) >BUILDINFO
+	@# "go version" cannot read the binary for AIX.
+	cd dist/release && go version -m haobox-linux-* >BUILDINFO
 	cd dist/release && export LC_ALL=C && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .
 	$(call SIGN,dist/release/SHA256SUMS)
 
