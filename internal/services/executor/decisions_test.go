@@ -18,7 +18,7 @@ import (
 
 // released is the newest version that a release has: what is decided by it must
 // not change any more. Raise it with each release.
-const released = 8
+const released = 9
 
 // recorded are the scenarios that are recorded: together they have every kind of
 // message and most decisions.
