@@ -23,7 +23,8 @@ FAST_GC := GOGC=400
 
 # The tag leaves out a Markdown parser that nothing calls, but that each start would initialize. internal/sourcelint has it too.
 BUILD_TAGS := -tags urfave_cli_no_docs
-BUILD = $(FAST_GC) go build $(BUILD_TAGS) -buildvcs=false -ldflags "-s -w -X $(MODULE)/internal/util/version.version=$(VERSION)"
+LINK_FLAGS = -s -w
+BUILD = $(FAST_GC) go build $(BUILD_TAGS) -buildvcs=false -ldflags "$(LINK_FLAGS) -X $(MODULE)/internal/util/version.version=$(VERSION)"
 # $(call SIGN,FILES) signs if there is a KEY. Without files, it only checks the key.
 SIGN = $(if $(KEY),tools/sign '$(KEY)' $(1) >/dev/null)
 GATE := bin/tools/testgate
@@ -80,6 +81,8 @@ snapshot: ## record what the coming release promises to keep compatible: make sn
 site: ## the documents and manual pages as a static site with search, in dist/site; needs MkDocs and mandoc
 	@tools/site/build dist/site
 
+# On AIX, -s saves nothing, and "go version -m" can then no longer list the modules (Go 1.26).
+dist: LINK_FLAGS = $$([ $$target = aix/ppc64 ] || echo -s) -w
 dist: ## static binaries for every target in dist/
 	@mkdir -p dist
 	@set -e; for target in $(DIST); do \
@@ -106,8 +109,7 @@ release: ## all that a release has, with SBOMs, BUILDINFO and SHA256SUMS, in dis
 	rm -rf dist/release && mkdir dist/release
 	cp dist/packages/* dist/source/* $(addprefix dist/haobox-,$(subst /,-,$(DIST))) dist/release/
 	$(call SIGN,dist/release/*.src.rpm dist/release/*.aix*.rpm)
-	@# "go version" cannot read the binary for AIX.
-	cd dist/release && go version -m haobox-linux-* >BUILDINFO
+	cd dist/release && go version -m $(addprefix haobox-,$(subst /,-,$(DIST))) >BUILDINFO
 	cd dist/release && export LC_ALL=C && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .
 	$(call SIGN,dist/release/SHA256SUMS)
 
