@@ -156,8 +156,8 @@ func (r *unitRecord) crashed(u *platform.Unit) bool {
 }
 
 // readRecord returns the zero value for a record that is missing or damaged, so that every stop is a failure.
-func readRecord(c *agents.Call, unit string) (r unitRecord) {
-	text, err := c.Env.FS.ReadFile(path.Join(recordDir, unit))
+func readRecord(files platform.FS, unit string) (r unitRecord) {
+	text, err := files.ReadFile(path.Join(recordDir, unit))
 	if err != nil || json.Unmarshal(text, &r) != nil {
 		return unitRecord{}
 	}
@@ -203,7 +203,7 @@ func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, group *Un
 		if !isSteady(u) {
 			continue
 		}
-		old := readRecord(c, u.Name)
+		old := readRecord(c.Env.FS, u.Name)
 		r := unitRecord{Invocation: u.Invocation, Marker: u.Marker, Restarts: u.Restarts, Transaction: old.Transaction}
 		r.HadServer = old.HadServer || hasServer(u)
 		if old.Marker != "" && old.Invocation != u.Invocation {
@@ -285,7 +285,7 @@ func requestedStop(c *agents.Call, group *UnitGroup) error {
 	x := circumstances{c.Env.Clock.Now(), restartDelay(c), pkglock.Transaction(c.Env.FS)}
 	var result error
 	for _, u := range group.faulty() {
-		old := readRecord(c, u.Name)
+		old := readRecord(c.Env.FS, u.Name)
 		r := old
 		fault, text := r.explainStop(u, x)
 		newPart := old.Marker == "" && u != &group.Unit

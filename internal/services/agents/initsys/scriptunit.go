@@ -52,11 +52,12 @@ func (s scriptAgent) group(ctx context.Context, c *agents.Call) *UnitGroup {
 	return units
 }
 
-// recordedUnit returns the unit that the script has started, or "". Only such a unit has a record with a marker:
-// noteWorking writes one if the unit works after the start.
-func recordedUnit(c *agents.Call) string {
-	unit := ScriptUnit(c.Param("file"))
-	if unit == "" || readRecord(c, unit).Marker == "" {
+// StartedUnit returns the unit that an init script has started for rgmanager. It returns "" for any other file, and
+// for a script that has started its server itself.
+func StartedUnit(files platform.FS, script string) string {
+	// Only such a unit has a record with a marker: noteWorking writes one if the unit works after the start.
+	unit := ScriptUnit(script)
+	if unit == "" || readRecord(files, unit).Marker == "" {
 		return ""
 	}
 	return unit
@@ -80,7 +81,7 @@ func (s scriptAgent) stop(ctx context.Context, c *agents.Call) error {
 }
 
 func forgetScriptUnit(c *agents.Call) {
-	if unit := recordedUnit(c); unit != "" {
+	if unit := StartedUnit(c.Env.FS, c.Param("file")); unit != "" {
 		removeRecord(c, unit)
 	}
 }
@@ -114,7 +115,7 @@ func (s scriptAgent) status(ctx context.Context, c *agents.Call) error {
 //     into c.Report for rgmanager.
 //   - If the unit has crashed, or there is no such unit, the result is false and nil. The script then decides.
 func (s scriptAgent) checkRequests(ctx context.Context, c *agents.Call) (restarted bool, err error) {
-	if recordedUnit(c) == "" {
+	if StartedUnit(c.Env.FS, c.Param("file")) == "" {
 		return false, nil
 	}
 	units := s.group(ctx, c)

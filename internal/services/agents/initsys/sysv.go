@@ -25,7 +25,7 @@ func checkServers(ctx context.Context, c *agents.Call, f *UnitGroup) error {
 		if !activeWithoutProcesses {
 			continue
 		}
-		r := readRecord(c, u.Name)
+		r := readRecord(c.Env.FS, u.Name)
 		if !r.HadServer { // The record says whether hasServer has been true since the cluster started the unit.
 			continue
 		}

@@ -281,7 +281,9 @@ func (x *resourceWatch) watchProcesses(all map[string][]int) {
 			for _, pid := range all[n.ID()] {
 				t = append(t, watch.Target{Kind: watch.Process, PID: pid})
 			}
-			if unit := initsys.ScriptUnit(n.Get("file")); unit != "" && systemd.Running() {
+			// A watch on a unit begins with a check. That would be too early for a script that only puts its server
+			// into the background.
+			if unit := initsys.StartedUnit(x.host.d.Env.FS, n.Get("file")); unit != "" {
 				t = append(t, watch.Target{Kind: watch.Unit, Name: unit})
 			}
 			if len(t) > 0 && !slices.Equal(t, x.processes[key]) {
