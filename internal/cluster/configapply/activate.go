@@ -308,8 +308,8 @@ func (a *activation) checkAttendance() error {
 	}
 	hasNewMembership := a.orders.view.Ring.Seq > a.before.Ring.Seq
 	if silent != nil && hasNewMembership && a.isNewChange() {
-		return fmt.Errorf("the membership has changed since the file was checked, and this node no longer "+
-			`reaches %s: see "haobox status", and try again`, strings.Join(silent, ", "))
+		return fmt.Errorf("the membership has changed since the file was checked, and no daemon answers on "+
+			`%s: see "haobox status", and try again`, strings.Join(silent, ", "))
 	}
 	needsSteps := func(d confchange.Difference) bool { return d.Class == confchange.Steps }
 	isNewProposal := a.proposed && a.isNewChange()

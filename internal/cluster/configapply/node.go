@@ -68,7 +68,8 @@ type Daemons interface {
 
 // FenceDomain is what fenced knows of the nodes. It may be older than the caller's view of the membership.
 type FenceDomain struct {
-	// Established says whether this node has ever been a working member of the domain.
+	// Established says whether this node is a working member of the domain. It stays one when it loses quorum, but not
+	// when it meets the others again and has to rejoin.
 	Established bool
 	// Members are the nodes in the domain, and Victims those that fenced has to fence.
 	Members, Victims []cluster.NodeID
