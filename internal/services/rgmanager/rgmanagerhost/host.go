@@ -284,6 +284,7 @@ func (h *daemonHost) Services(c *config.Config) (*resource.Set, []config.LeftOut
 	if large && h.d.Env.Getenv("GOGC") == "" {
 		debug.SetGCPercent(manyServicesGC)
 	}
+	h.d.Loop.Post(h.watch.onConfig) // By then, Resources returns these services.
 	return c.Services(h.rules)
 }
 

@@ -49,7 +49,8 @@ const (
 type resourceWatch struct {
 	host    *daemonHost
 	watcher *watch.Watcher
-	// services has the resources of each service that runs here, by their keys.
+	// services has the resources of each service that runs here, by their keys. A service has none while this node's
+	// configuration lacks it.
 	services map[string]map[string]*resource.Node
 	// serviceOf has the service of each key that is watched.
 	serviceOf map[string]string
@@ -122,6 +123,16 @@ func (x *resourceWatch) onResourceStart(service string) {
 	}
 }
 
+// onConfig watches the services whose resources were unknown so far. A restarted daemon may learn which services are
+// running here before it has loaded its configuration.
+func (x *resourceWatch) onConfig() {
+	for service, nodes := range x.services {
+		if len(nodes) == 0 {
+			x.watchService(service)
+		}
+	}
+}
+
 func (x *resourceWatch) forgetService(service string) {
 	for key := range x.services[service] {
 		x.forgetKey(key)
@@ -138,10 +149,7 @@ func (x *resourceWatch) forgetKey(key string) {
 
 // watchService watches the resources of a service, as the configuration has it now.
 func (x *resourceWatch) watchService(service string) {
-	if x.host.Resources() == nil {
-		return
-	}
-	if x.indexed != x.host.Resources() {
+	if x.indexed != x.host.Resources() { // Both are nil before the first configuration.
 		x.indexRoots()
 	}
 	nodes := map[string]*resource.Node{}
