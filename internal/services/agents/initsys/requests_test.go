@@ -234,3 +234,31 @@ func (u withoutParts) Check(ctx context.Context, names ...string) ([]platform.Un
 	units[0].Parts = nil
 	return units, err
 }
+
+// TestScriptWithUnit_ServerEnds: a script that passes "status" on to systemd succeeds although its server is gone, as
+// Debian's tftpd-hpa 5.2 does. The lab case server-is-not-what-it-seems has the real one.
+func TestScriptWithUnit_ServerEnds(t *testing.T) {
+	t.Parallel()
+	const script = "/etc/init.d/a"
+	env := platformtest.NewEnv(t)
+	write(t, env.Env.FS, "/run/systemd/system/empty", "")
+	for _, file := range []string{script, "/usr/bin/env"} {
+		write(t, env.Env.FS, file, "#!/bin/sh\n")
+		if err := os.Chmod(env.Env.FS.Path(file), 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	env.Runner.Programs = map[string]platformtest.Program{"a": {}, "env": {Result: platform.Result{ExitCode: 3}}}
+	units := &agentstest.Systemd{Units: []platform.Unit{
+		{Name: "a.service", Load: "loaded", Active: "active", Sub: "running", Source: script},
+	}}
+	a := initsys.ScriptWithUnit(units, units.Kill)
+	agentstest.Do(t, env, a, agents.InProcess, "start", 0, "file="+script)
+	for _, sub := range []string{"running", "exited"} {
+		units.Units[0].Sub = sub
+		got := agentstest.Do(t, env, a, agents.InProcess, "status", 0, "file="+script)
+		if failed := got != 0; failed != (sub == "exited") {
+			t.Errorf("the unit is active (%s), and the check gives %d", sub, got)
+		}
+	}
+}

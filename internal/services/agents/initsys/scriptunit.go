@@ -89,17 +89,17 @@ func forgetScriptUnit(c *agents.Call) {
 // status asks the script, unless its unit is down on request. A failure of the script does not count if a stop or a
 // restart was requested while the script ran.
 func (s scriptAgent) status(ctx context.Context, c *agents.Call) error {
-	if _, err := s.checkRequests(ctx, c); err != nil {
+	if _, err := s.checkUnit(ctx, c); err != nil {
 		return err
 	}
 	failure := s.script.Status(ctx, c)
 	if failure == nil {
 		return nil
 	}
-	// A restart that the first checkRequests has reported was over before the script ran, so it does not explain the
+	// A restart that the first checkUnit has reported was over before the script ran, so it does not explain the
 	// failure. If it stayed in the report, rgmanager would count the outage as requested.
 	c.Report.Restarted = false
-	restarted, err := s.checkRequests(ctx, c)
+	restarted, err := s.checkUnit(ctx, c)
 	switch {
 	case err != nil:
 		return err
@@ -109,12 +109,13 @@ func (s scriptAgent) status(ctx context.Context, c *agents.Call) error {
 	return failure
 }
 
-// checkRequests looks for requests to the unit that the script has started.
+// checkUnit looks at the unit that the script has started, for what the script cannot tell.
 //   - If the unit is down on request, the error says so, with a fault class that keeps the service on this node.
 //   - If the unit works, restarted says whether it has been restarted on request since the last call. That also goes
 //     into c.Report for rgmanager.
+//   - If the unit is active although its server has ended, the error says so. The script would only repeat "active".
 //   - If the unit has crashed, or there is no such unit, the result is false and nil. The script then decides.
-func (s scriptAgent) checkRequests(ctx context.Context, c *agents.Call) (restarted bool, err error) {
+func (s scriptAgent) checkUnit(ctx context.Context, c *agents.Call) (restarted bool, err error) {
 	if StartedUnit(c.Env.FS, c.Param("file")) == "" {
 		return false, nil
 	}
@@ -125,5 +126,6 @@ func (s scriptAgent) checkRequests(ctx context.Context, c *agents.Call) (restart
 	if units.firstFaulty() != nil {
 		return false, requestedStop(c, units)
 	}
-	return s.systemd.noteWorking(ctx, c, units), nil
+	restarted = s.systemd.noteWorking(ctx, c, units)
+	return restarted, checkServers(ctx, c, units)
 }
