@@ -1,7 +1,6 @@
 package watch
 
 import (
-	"bytes"
 	"io"
 	"net/url"
 	"os"
@@ -11,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // instanceVariable is in the environment of what agents start: "type:name"
@@ -98,12 +98,18 @@ func instanceOf(proc, root string, pid int) string {
 	if err != nil {
 		return ""
 	}
-	for v := range bytes.SplitSeq(text, []byte{0}) {
-		if s, ok := strings.CutPrefix(string(v), instanceVariable); ok {
-			return s
+	var instance, itsRoot string
+	for v := range strings.SplitSeq(string(text), "\x00") {
+		if s, ok := strings.CutPrefix(v, instanceVariable); ok {
+			instance = s
+		} else if s, ok := strings.CutPrefix(v, host.RootVariable+"="); ok {
+			itsRoot = s
 		}
 	}
-	return ""
+	if itsRoot != root {
+		return "" // It belongs to another node on this machine.
+	}
+	return instance
 }
 
 // groupInstance is the name of the innermost platform.Cmd.Group in the text of

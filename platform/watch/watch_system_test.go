@@ -267,6 +267,9 @@ func TestFind(t *testing.T) {
 	if diff := cmp.Diff([]int{pid}, all[id]); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
+	if all, err = watch.Processes("/proc", t.TempDir()); err != nil || all[id] != nil {
+		t.Errorf("another node on this machine finds %v, %v", all[id], err)
+	}
 }
 
 // A server that writes over its environment, as nginx does, is found by its
