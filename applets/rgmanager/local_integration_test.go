@@ -223,15 +223,64 @@ func TestLife(t *testing.T) {
 	}
 }
 
+// TestScript_StartsSlowly: a script whose server is not ready yet is left alone when its launcher exits. The end of
+// its last process is noticed.
+func TestScript_StartsSlowly(t *testing.T) {
+	t.Parallel()
+	real(t)
+	l := newLab(t, 1, "", unpolledWeb, "web").local()
+	m := l.nodes[0]
+	file := filepath.Join(m.root, "web")
+	// The usual script is the server's. This one adds a launcher, and its status never succeeds.
+	if err := os.Rename(file, file+".server"); err != nil {
+		t.Fatal(err)
+	}
+	l.write(file, fmt.Sprintf(`#!/bin/sh
+case $1 in
+start)
+	S=%[1]s setsid sleep 100000 >/dev/null 2>&1 </dev/null &
+	echo $! >%[1]s/launcher.n1.pid;;
+status) exit 3;;
+esac
+exec %[2]s.server $1
+`, l.shared, file), 0o755)
+	m.run()
+	m.in("web", api.ServiceStarted, 1)
+	server, launcher := m.pid("web"), m.pid("launcher")
+	m.watches("web", launcher)
+	m.watches("web", server)
+	kill := func(pid int) {
+		if err := syscall.Kill(pid, syscall.SIGKILL); err != nil {
+			t.Fatal(err)
+		}
+	}
+
+	kill(launcher)
+	l.eventually("only the server is watched, after the launcher's end", func() error {
+		log := m.log()
+		event := slices.IndexFunc(log, func(s string) bool { return strings.HasPrefix(s, "Detected a change") })
+		alone := fmt.Sprintf("watching the processes of script:web: [%d]", server)
+		if event < 0 || !slices.Contains(log[event:], alone) {
+			return errShort(log)
+		}
+		return nil
+	})
+	if slices.Contains(m.log(), "[script] Executing /web status") {
+		t.Fatal("the script was checked while its server was starting")
+	}
+
+	kill(server)
+	m.logged("[script] Executing /web status")
+	m.logged("Recovering failed service service:web")
+}
+
 // TestRestart_CannotWork: a restart that could not work is refused, and the service goes on.
 // No check may be due meanwhile, because the script would fail that, too. After the death
-// of a process, as in TestLife, two are. Without control groups, rgmanager finds processes by
-// the name of their resource, so this one has a name that no other test uses.
+// of a process, as in TestLife, two are.
 func TestRestart_CannotWork(t *testing.T) {
 	t.Parallel()
 	real(t)
-	conf := strings.Replace(unpolledWeb, `<script name="web"`, fmt.Sprintf(`<script name="web%d"`, os.Getpid()), 1)
-	l := newLab(t, 1, "", conf, "web").local()
+	l := newLab(t, 1, "", unpolledWeb, "web").local()
 	m := l.nodes[0]
 	m.run()
 	m.in("web", api.ServiceStarted, 1)
@@ -255,7 +304,6 @@ func (m *labNode) watches(script string, pid int) {
 	m.l.t.Helper()
 	m.l.eventually(fmt.Sprintf("process %d of %s is watched", pid, script), func() error {
 		for _, line := range m.log() {
-			// Those of other tests on this machine may be in the list.
 			if _, list, ok := strings.Cut(line, "watching the processes of script:"+script+": ["); ok &&
 				slices.Contains(strings.Fields(strings.TrimSuffix(list, "]")), strconv.Itoa(pid)) {
 				return nil

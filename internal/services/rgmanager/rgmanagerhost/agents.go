@@ -7,7 +7,6 @@ package rgmanagerhost
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -36,6 +35,10 @@ func NativeAgents(m agents.Machine) map[string]*agents.Agent {
 // startsProcesses are the actions after which a resource may have new processes to watch.
 var startsProcesses = []string{"start", resource.ActionPromote, resource.ActionDemote, resource.ActionFollow}
 
+// needsConfirmation reports whether a job is the start of a script, which may succeed before its server is ready, or
+// although nothing runs.
+func needsConfirmation(j resourceexec.Job) bool { return j.Action == "start" && j.Type == "script" }
+
 // agentRuns has the resource agents that run. They outlive the daemon's context, until endAgents.
 type agentRuns struct {
 	machine agents.Machine
@@ -54,15 +57,14 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 	j.Adopting = a.Adopting
 	j.ToleratePauses(h.Conf())
 	h.announceRecovery(a, j)
-	subject := prober.ResourceOf(a.Call.Node)
+	subject, id := prober.ResourceOf(a.Call.Node), a.Call.Node.ID()
 	// Tell the agent if the previous owner of the service is proven to be off.
 	if a.ProvenOffOwner != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)
 	}
-	// The start of a script may succeed although nothing runs. After a change of the configuration, runAgent confirms
-	// it with this status check.
+	// After a change of the configuration, runAgent confirms the start of a script with this status check.
 	var status *resourceexec.Job
-	if j.Action == "start" && j.Type == "script" {
+	if needsConfirmation(j) {
 		check := resource.Call{
 			Node: a.Call.Node, Action: "status", Instance: a.Call.Instance, Timeout: statusLimit, Enforced: true,
 		}
@@ -97,9 +99,7 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 				h.explainAgent(a, j, res)
 				ended(executor.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason,
 					Report: res.Report})
-				if slices.Contains(startsProcesses, j.Action) && res.Exit == 0 {
-					h.watch.onResourceStart(a.Service)
-				}
+				h.watch.onAgentEnd(a.Service, id, j, res.Exit == 0)
 			})
 		})
 		return cancel

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/internal/services/executor"
+	"github.com/haobox/haobox/internal/services/resourceexec"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/systemd"
 	"github.com/haobox/haobox/platform/watch"
@@ -58,6 +59,11 @@ type resourceWatch struct {
 	checkedAt map[string]time.Time
 	// delayed has the keys whose next check waits for minCheckInterval.
 	delayed map[string]bool
+	// unconfirmed has the keys of the scripts that were started and have not been checked since. The server of such a
+	// script may still be coming up.
+	unconfirmed map[string]bool
+	// deferred has those of them for which a check is wanted. It runs when a scan finds none of their processes.
+	deferred map[string]bool
 	// plannedScans has those of scanDelays whose timer runs.
 	plannedScans map[time.Duration]bool
 	// processes has the processes that are watched for each key.
@@ -82,7 +88,7 @@ func newResourceWatch(h *daemonHost) (*resourceWatch, error) {
 		return nil, err
 	}
 	x := &resourceWatch{host: h, watcher: w, services: map[string]map[string]*resource.Node{},
-		serviceOf: map[string]string{},
+		serviceOf: map[string]string{}, unconfirmed: map[string]bool{}, deferred: map[string]bool{},
 		checkedAt: map[string]time.Time{}, delayed: map[string]bool{}, plannedScans: map[time.Duration]bool{},
 		processes: map[string][]watch.Target{}}
 	go func() {
@@ -115,10 +121,18 @@ func (x *resourceWatch) onServiceChange(a executor.Changed) {
 	}
 }
 
-// onResourceStart watches what was started in a service that keeps running: a resource that a new
-// configuration has, or that was repaired.
-func (x *resourceWatch) onResourceStart(service string) {
-	if len(x.services[service]) > 0 {
+// onAgentEnd keeps track of the scripts that are unconfirmed. It also watches what was started in a service that keeps
+// running: a resource that a new configuration has, or that was repaired.
+func (x *resourceWatch) onAgentEnd(service, id string, j resourceexec.Job, succeeded bool) {
+	key := service + "\n" + id
+	switch {
+	case succeeded && needsConfirmation(j):
+		x.unconfirmed[key] = true
+	case j.Action == "status", j.Action == "monitor", j.Action == "stop":
+		delete(x.unconfirmed, key)
+		delete(x.deferred, key)
+	}
+	if succeeded && slices.Contains(startsProcesses, j.Action) && len(x.services[service]) > 0 {
 		x.watchService(service)
 	}
 }
@@ -192,11 +206,19 @@ func (x *resourceWatch) indexRoots() {
 	}
 }
 
-// check asks for a check of a resource, if it is still watched.
+// check asks for a check of a resource, if it is still watched. For an unconfirmed script, it asks for a scan first:
+// the process that has ended may be a launcher, or the server of an earlier start.
 func (x *resourceWatch) check(key string) {
-	if service, id, _ := strings.Cut(key, "\n"); x.serviceOf[key] == service {
-		x.host.Step(executor.Check{Service: service, Resource: id})
+	service, id, _ := strings.Cut(key, "\n")
+	if x.serviceOf[key] != service {
+		return
 	}
+	if x.unconfirmed[key] {
+		x.deferred[key] = true
+		x.scan()
+		return
+	}
+	x.host.Step(executor.Check{Service: service, Resource: id})
 }
 
 // setTargets watches t for a resource. A target may have gone since the start of that resource: a unit can die while
@@ -291,7 +313,8 @@ func (x *resourceWatch) watchProcesses(all map[string][]int) {
 			}
 			// A watch on a unit begins with a check. That would be too early for a script that only puts its server
 			// into the background.
-			if unit := initsys.StartedUnit(x.host.d.Env.FS, n.Get("file")); unit != "" {
+			unit := initsys.StartedUnit(x.host.d.Env.FS, n.Get("file"))
+			if unit != "" {
 				t = append(t, watch.Target{Kind: watch.Unit, Name: unit})
 			}
 			if len(t) > 0 && !slices.Equal(t, x.processes[key]) {
@@ -299,6 +322,13 @@ func (x *resourceWatch) watchProcesses(all map[string][]int) {
 				x.setTargets(key, t)
 				x.host.logResource(slog.LevelDebug, x.serviceOf[key], n.ID(),
 					fmt.Sprintf("watching the processes of %s: %v", n.ID(), all[n.ID()]))
+			}
+			// systemd knows when a unit has come up, so only a script without one needs more time.
+			mayBeStarting := unit == "" && len(all[n.ID()]) > 0
+			if x.deferred[key] && !mayBeStarting {
+				delete(x.unconfirmed, key)
+				delete(x.deferred, key)
+				x.host.d.Loop.Post(func() { x.check(key) })
 			}
 		}
 	}
@@ -327,7 +357,7 @@ func (x *resourceWatch) onEvent(key string) {
 	x.host.metrics.observeEvent(now, service)
 	x.host.logResource(slog.LevelDebug, service, id,
 		fmt.Sprintf("Detected a change in %s of %s; checking it", id, service))
-	x.host.Step(executor.Check{Service: service, Resource: id})
+	x.check(key)
 	for _, after := range recheckDelays {
 		x.host.d.Loop.After(after, func() { x.check(key) })
 	}

@@ -16,6 +16,8 @@ import (
 	"github.com/haobox/haobox/internal/services/resourceexec"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/watch"
 )
 
 // These times are our choice.
@@ -25,6 +27,9 @@ const (
 	rollbackLimit = 10 * time.Second
 	// statusLimit is how long after its start a changed script may still say that it is not running.
 	statusLimit = 3 * time.Second
+	// warmUpLimit takes its place while the script's processes are running. It is a script's usual check interval,
+	// which its server has on any other start.
+	warmUpLimit = 30 * time.Second
 	// rollbackPause and statusPause are the times between two polls during these waits.
 	rollbackPause = 50 * time.Millisecond
 	statusPause   = 250 * time.Millisecond
@@ -74,8 +79,9 @@ func (h *daemonHost) runAgent(
 	return res
 }
 
-// confirmStart checks the status of a script whose start has succeeded. If the check still fails after statusLimit, it
-// returns the start as failed, and otherwise unchanged. Our own agents and those of OCF prove their starts themselves.
+// confirmStart checks the status of a script whose start has succeeded. If the check still fails after statusLimit or
+// warmUpLimit, it returns the start as failed, and otherwise unchanged. Our own agents and those of OCF prove their
+// starts themselves.
 func (h *daemonHost) confirmStart(
 	ctx context.Context, start resourceexec.Result, status resourceexec.Job,
 ) resourceexec.Result {
@@ -89,11 +95,18 @@ func (h *daemonHost) confirmStart(
 		if err := h.d.Env.Clock.Sleep(ctx, statusPause); err != nil {
 			return start
 		}
-		if h.d.Env.Clock.Now().Sub(began) > statusLimit {
+		waited := h.d.Env.Clock.Now().Sub(began)
+		if waited > warmUpLimit || waited > statusLimit && !h.mayHaveProcesses(status) {
 			start.Exit, start.Reason = res.Exit, "it has started, but its status check fails: "+res.Reason
 			return start
 		}
 	}
+}
+
+// mayHaveProcesses reports whether the resource of a job has left processes running, or whether that is unknown.
+func (h *daemonHost) mayHaveProcesses(j resourceexec.Job) bool {
+	all, err := watch.Processes("/proc", h.d.Env.Getenv(host.RootVariable))
+	return err != nil || len(all[j.Type+":"+j.Name]) > 0
 }
 
 // awaitRollback returns when this node uses a later version, when the change has ended, or after rollbackLimit.
