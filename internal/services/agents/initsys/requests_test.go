@@ -239,26 +239,43 @@ func (u withoutParts) Check(ctx context.Context, names ...string) ([]platform.Un
 // Debian's tftpd-hpa 5.2 does. The lab case server-is-not-what-it-seems has the real one.
 func TestScriptWithUnit_ServerEnds(t *testing.T) {
 	t.Parallel()
-	const script = "/etc/init.d/a"
-	env := platformtest.NewEnv(t)
-	write(t, env.Env.FS, "/run/systemd/system/empty", "")
-	for _, file := range []string{script, "/usr/bin/env"} {
-		write(t, env.Env.FS, file, "#!/bin/sh\n")
-		if err := os.Chmod(env.Env.FS.Path(file), 0o755); err != nil {
-			t.Fatal(err)
+	// "alive" and "dead" are what the script says when it answers itself.
+	for name, story := range map[string]string{
+		"the server dies":                "alive OK dead exited FAILED",
+		"it has left its unit":           "alive OK exited OK",
+		"a launcher ends before it runs": "dead OK exited OK alive OK",
+		"and again after a restart":      "alive OK restart start up dead OK exited OK",
+		"it dies after a restart":        "alive OK restart start up OK dead exited FAILED",
+	} {
+		const script = "/etc/init.d/a"
+		env := platformtest.NewEnv(t)
+		write(t, env.Env.FS, "/run/systemd/system/empty", "")
+		for _, file := range []string{script, "/usr/bin/env"} {
+			write(t, env.Env.FS, file, "#!/bin/sh\n")
+			if err := os.Chmod(env.Env.FS.Path(file), 0o755); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	env.Runner.Programs = map[string]platformtest.Program{"a": {}, "env": {Result: platform.Result{ExitCode: 3}}}
-	units := &agentstest.Systemd{Units: []platform.Unit{
-		{Name: "a.service", Load: "loaded", Active: "active", Sub: "running", Source: script},
-	}}
-	a := initsys.ScriptWithUnit(units, units.Kill)
-	agentstest.Do(t, env, a, agents.InProcess, "start", 0, "file="+script)
-	for _, sub := range []string{"running", "exited"} {
-		units.Units[0].Sub = sub
-		got := agentstest.Do(t, env, a, agents.InProcess, "status", 0, "file="+script)
-		if failed := got != 0; failed != (sub == "exited") {
-			t.Errorf("the unit is active (%s), and the check gives %d", sub, got)
+		env.Runner.Programs = map[string]platformtest.Program{"a": {}}
+		units := &agentstest.Systemd{Units: []platform.Unit{
+			{Name: "a.service", Load: "loaded", Active: "active", Sub: "running", Source: script, Invocation: "1"},
+		}}
+		a := initsys.ScriptWithUnit(units, units.Kill)
+		agentstest.Do(t, env, a, agents.InProcess, "start", 0, "file="+script)
+		for i, word := range strings.Fields(story) {
+			switch word {
+			case "alive":
+				env.Runner.Programs["env"] = platformtest.Program{}
+			case "dead":
+				env.Runner.Programs["env"] = platformtest.Program{Result: platform.Result{ExitCode: 3}}
+			case "OK", "FAILED":
+				exit := agentstest.Do(t, env, a, agents.InProcess, "status", 0, "file="+script)
+				if (exit == 0) != (word == "OK") {
+					t.Errorf("%s: at word %d, the check exits with %d", name, i+1, exit)
+				}
+			default:
+				unitEvents[word](&units.Units[0])
+			}
 		}
 	}
 }

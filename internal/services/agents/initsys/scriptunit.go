@@ -127,5 +127,5 @@ func (s scriptAgent) checkUnit(ctx context.Context, c *agents.Call) (restarted b
 		return false, requestedStop(c, units)
 	}
 	restarted = s.systemd.noteWorking(ctx, c, units)
-	return restarted, checkServers(ctx, c, units)
+	return restarted, checkConfirmedServers(ctx, c, units)
 }

@@ -16,6 +16,33 @@ import (
 // hasServer reports whether a unit comes from an init script, and has processes.
 func hasServer(u *platform.Unit) bool { return ScriptUnit(u.Source) != "" && u.Sub == "running" }
 
+// askScript asks the init script of a unit whether its server is running.
+func askScript(ctx context.Context, c *agents.Call, u *platform.Unit) (running, answered bool) {
+	// The variables keep the scripts of Debian, Red Hat and SUSE from passing the question on to systemd.
+	out, err := c.Exec(ctx, agents.QueryLimit, "env", "SYSTEMCTL_SKIP_REDIRECT=true", "SYSTEMD_NO_WRAP=1",
+		u.Source, "status")
+	answered = err == nil && !out.TimedOut
+	return answered && out.OK(), answered
+}
+
+// checkConfirmedServers is checkServers, but only after the script has once said that its server is running. Before
+// that, the unit's process may be a launcher whose server comes up elsewhere, and the script may not know "status".
+func checkConfirmedServers(ctx context.Context, c *agents.Call, f *UnitGroup) error {
+	u := &f.Unit
+	r := readRecord(c.Env.FS, u.Name)
+	if r.Confirmed == u.Invocation {
+		return checkServers(ctx, c, f)
+	}
+	if !r.HadServer || !hasServer(u) {
+		return nil
+	}
+	if running, _ := askScript(ctx, c, u); running {
+		r.Confirmed = u.Invocation
+		saveRecord(c, u.Name, r)
+	}
+	return nil
+}
+
 // checkServers fails if the unit of an init script has lost all its processes, and the script agrees that its server
 // is gone. The script has to be asked, because the server may only have left the unit, as it does through su(1). f is
 // the unit of the resource, with the units that are part of it.
@@ -35,13 +62,11 @@ func checkServers(ctx context.Context, c *agents.Call, f *UnitGroup) error {
 			return &agents.Error{Code: agents.Generic, Fault: resource.Updating,
 				Err: fmt.Errorf("%s has lost its server during a package transaction (%s)", u.Name, transaction)}
 		}
-		// The variables keep the scripts of Debian, Red Hat and SUSE from passing the question on to systemd.
-		out, err := c.Exec(ctx, agents.QueryLimit, "env", "SYSTEMCTL_SKIP_REDIRECT=true", "SYSTEMD_NO_WRAP=1",
-			u.Source, "status")
-		if err != nil || out.TimedOut {
+		running, answered := askScript(ctx, c, u)
+		if !answered {
 			return platform.NoAnswer(fmt.Errorf("%s has no processes left, and %s gives no status", u.Name, u.Source))
 		}
-		if !out.OK() {
+		if !running {
 			return agents.Fail(agents.Generic, "the server of %s has ended, although systemd calls the unit active",
 				u.Name)
 		}
