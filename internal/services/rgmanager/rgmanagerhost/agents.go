@@ -92,7 +92,7 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 			if j.Action == "stop" || j.Action == resource.ActionDemote {
 				j.OnProgress = func() { h.d.Loop.Post(func() { h.Step(executor.StopProgressed{}) }) }
 			}
-			res := h.runAgent(ctx, a.Service, j, status)
+			res, confirmed := h.runAgent(ctx, a.Service, j, status)
 			h.d.Loop.Post(func() {
 				endBusy()
 				h.metrics.observeAgent(j.Type, j.Action, res)
@@ -100,6 +100,9 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 				ended(executor.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason,
 					Report: res.Report})
 				h.watch.onAgentEnd(a.Service, id, j, res.Exit == 0)
+				if confirmed {
+					h.watch.onAgentEnd(a.Service, id, *status, true)
+				}
 			})
 		})
 		return cancel

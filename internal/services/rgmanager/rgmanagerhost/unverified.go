@@ -42,41 +42,42 @@ type unverifiedChange struct {
 }
 
 // runAgent runs a job. status is the check that confirms the start of a script, and is nil for all other jobs.
+// confirmed says that this check has run and succeeded.
 //
 // If the start of a service that a pending change alters has failed, the next stop of that service waits for the
 // rollback. Otherwise the service would try the same broken configuration on each node in turn, while its clients
 // wait.
 func (h *daemonHost) runAgent(
 	ctx context.Context, service string, j resourceexec.Job, status *resourceexec.Job,
-) resourceexec.Result {
+) (res resourceexec.Result, confirmed bool) {
 	version, failed := h.change.failed.Load(service)
 	if failed && j.Action == "stop" {
 		h.change.failed.Delete(service)
 		h.awaitRollback(ctx, service, version.(int))
 	}
-	res := h.runs.runner.Run(ctx, j)
+	res = h.runs.runner.Run(ctx, j)
 	switch {
 	case j.Action != "start", res.Unknown, res.Canceled:
-		return res
+		return res, false
 	case res.Exit == 0 && status == nil: // The agent has proved its start.
-		return res
+		return res, false
 	}
 	p, found := configapply.ReadPending(h.d.Env)
 	if !found || p.Origin.Forced { // A forced change is never rolled back.
-		return res
+		return res, false
 	}
 	// A Partial service already lacked some of its resources, so its failure is not blamed on the change.
 	alters := func(e configapply.Expectation) bool { return e.Service == service && e.Changed && !e.Partial }
 	if p.Version != h.d.Conf().Version || !slices.ContainsFunc(p.Services, alters) {
-		return res
+		return res, false
 	}
 	if res.Exit == 0 {
-		res = h.confirmStart(ctx, res, *status)
+		res, confirmed = h.confirmStart(ctx, res, *status)
 	}
 	if res.Exit != 0 {
 		h.change.failed.Store(service, p.Version)
 	}
-	return res
+	return res, confirmed
 }
 
 // confirmStart checks the status of a script whose start has succeeded. If the check still fails after statusLimit or
@@ -84,21 +85,21 @@ func (h *daemonHost) runAgent(
 // starts themselves.
 func (h *daemonHost) confirmStart(
 	ctx context.Context, start resourceexec.Result, status resourceexec.Job,
-) resourceexec.Result {
+) (_ resourceexec.Result, confirmed bool) {
 	status.ExpectFailure = true // The first checks may fail, which needs no notice in the log.
 	for began := h.d.Env.Clock.Now(); ; {
 		res := h.runs.runner.Run(ctx, status)
 		inconclusive := res.Unknown || res.Canceled || res.TimedOut
 		if res.Exit == 0 || inconclusive {
-			return start
+			return start, !inconclusive
 		}
 		if err := h.d.Env.Clock.Sleep(ctx, statusPause); err != nil {
-			return start
+			return start, false
 		}
 		waited := h.d.Env.Clock.Now().Sub(began)
 		if waited > warmUpLimit || waited > statusLimit && !h.mayHaveProcesses(status) {
 			start.Exit, start.Reason = res.Exit, "it has started, but its status check fails: "+res.Reason
-			return start
+			return start, false
 		}
 	}
 }
