@@ -318,13 +318,20 @@ wait_for() {
 	until_ms "$((${2:-120} * 1000))" has_booted "$1" || die "$1 did not boot: see $LAB_DIR/$1/console.log"
 }
 
+# kill_processes NODE sends each process of the machine SIGKILL, and succeeds if none is left.
+kill_processes() {
+	local pid
+	for pid in $(processes "$1"); do kill -KILL "$pid" 2>/dev/null; done
+	is_empty "$1"
+}
+
 # reap NODE: end every process of the machine, and its control groups.
 reap() {
-	local pid tree disk
-	for pid in $(processes "$1"); do kill -KILL "$pid" 2>/dev/null; done
+	local tree disk
+	kill_processes "$1"
 	freeze_processes "$1" 0 # a frozen process takes its SIGKILL only then
 	for disk in $(own_disks); do fsfreeze -u "$LAB_DIR/$1/disks$disk" 2>/dev/null; done # so does one that writes there
-	until_ms 20000 is_empty "$1" || return 1
+	until_ms 20000 kill_processes "$1" || return 1 # A machine that is just booting gets new ones.
 	for tree in "${trees[@]}"; do
 		if [ -d "$tree/$LAB_NAME/$1" ]; then find "$tree/$LAB_NAME/$1" -depth -type d -exec rmdir {} + 2>/dev/null; fi
 	done
