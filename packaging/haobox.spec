@@ -16,7 +16,7 @@
 %define needs_binary Requires: haobox-bin = %{version}, /usr/sbin/haobox
 
 Name: haobox
-Version: 0.4.0
+Version: 0.4.1
 Release: 1%{?dist}
 Summary: High availability on IBM Z
 License: Apache-2.0
@@ -249,6 +249,9 @@ semodule -X 200 -i %{policy} ||
 %files sim -f haobox-sim.files
 
 %changelog
+* Tue Jan 05 2027 The haobox project <haobox@users.noreply.github.com> - 0.4.1-1
+- /usr/share/doc/haobox/CHANGELOG.md has what is new.
+
 * Tue Jan 05 2027 The haobox project <haobox@users.noreply.github.com> - 0.4.0-1
 - /usr/share/doc/haobox/CHANGELOG.md has what is new.
 
