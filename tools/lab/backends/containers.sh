@@ -413,11 +413,14 @@ base() { make_base && echo "$base"; }
 
 make_base() {
 	if [ -e "$base/etc/debian_version" ]; then return; fi
-	local new=$base.new file sources=() unit
 	mkdir -p "$LAB_CACHE"
-	exec 7>"$LAB_CACHE/base.lock"
-	flock 7
+	# The lock ends with this block, however it ends. A daemon that inherited it would block every other lab.
+	{ flock 7 && install_base; } 7>"$LAB_CACHE/base.lock"
+}
+
+install_base() {
 	if [ -e "$base/etc/debian_version" ]; then return; fi
+	local new=$base.new file sources=() unit
 	for file in /etc/apt/sources.list /etc/apt/sources.list.d/*debian.sources; do
 		if [ -s "$file" ]; then sources+=("$file"); fi
 	done
@@ -443,7 +446,6 @@ make_base() {
 		ln -sfn /dev/null "$new/etc/systemd/system/$unit"
 	done
 	mv -T "$new" "$base"
-	exec 7>&-
 }
 
 # build CHECKOUT [COMMIT [TAG]]: what "make install" installs, and the units.
