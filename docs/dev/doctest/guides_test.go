@@ -38,33 +38,8 @@ func readPages(t *testing.T, patterns ...string) map[string]string {
 	return pages
 }
 
-var oldTool = regexp.MustCompile(`\b(ccs(_\w+)?|clu(stat|svcadm|log|findhostname)|cman_tool|mkqdisk|rg_test|` +
-	`fence_(ack_manual|check|history|node|tool))\b`)
-
 // guides are the pages for users, as patterns for readPages.
 var guides = []string{"docs/tutorials/*.md", "docs/how-to/*/*.md", "docs/reference/*.md", "docs/explanation/*.md"}
-
-// mayNameOldTools lists the pages without "rhel6" in their name that may name the RHEL 6 tools, each with the reason.
-var mayNameOldTools = map[string]string{
-	"docs/reference/commands.md":     "it lists all applets",
-	"docs/reference/not-included.md": "it is for those who come from RHEL 6",
-}
-
-// TestGuides_NoOldTools checks that a reader of the guides needs no command of the RHEL 6 cluster suite.
-func TestGuides_NoOldTools(t *testing.T) {
-	atTop(t)
-	// The first is a path. The second is for DRBD's handler, which must not wait for the services.
-	allowed := strings.NewReplacer("/root/.ccs", "", "[fence_node(8)](../../../man/fence_node.8)", "")
-	for name, text := range readPages(t, guides...) {
-		if strings.Contains(name, "rhel6") || mayNameOldTools[name] != "" {
-			continue
-		}
-		found := oldTool.FindAllString(allowed.Replace(text), -1)
-		if found != nil {
-			t.Errorf("%s names %q: use a haobox command, or move the text to a page for RHEL 6", name, found)
-		}
-	}
-}
 
 // typedCommand matches the arguments of a haobox command in a code span, or at the start of a line in a code block.
 var typedCommand = regexp.MustCompile("(?m)`haobox\\s+([^`|]+)|^ {4,}(?:\\w*[#$] )?(?:bin/)?haobox (\\S[^#|;\n]*)")

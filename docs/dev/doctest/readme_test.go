@@ -1,6 +1,6 @@
 package doctest
 
-// The tests in this file keep README.md short, and check that a test stands behind each of its commands and pictures.
+// The tests in this file check that a test stands behind each command and picture of README.md.
 // Most of those tests need root, so this file only reads their sources.
 
 import (
@@ -12,15 +12,6 @@ import (
 )
 
 const readmePage = "README.md"
-
-// TestReadme_Length checks that the README stays short.
-func TestReadme_Length(t *testing.T) {
-	atTop(t)
-	const maxLines = 105
-	if n := strings.Count(readPages(t, readmePage)[readmePage], "\n"); n > maxLines {
-		t.Errorf("README.md has %d lines, want at most %d: move something to docs", n, maxLines)
-	}
-}
 
 // readmeCommands returns the commands of the README, without prompts and comments. A command is a line of a code
 // block, or a code span of several words.

@@ -88,7 +88,6 @@ func TestConstraints_AreTestedAndDocumented(t *testing.T) {
 	}{
 		{4, "internal/services/executor/testdata/scenarios/*.txt", `<(service|vm) [^>]*\b%s="`},
 		{5, "man/cluster.conf.5", `(?m)^\.(It )?Ic %s\b`},
-		{6, "CHANGELOG.md", "`%s[`=]"},
 	} {
 		text := projectText(t, tc.files)
 		for _, name := range ConstraintNames() {
