@@ -310,7 +310,7 @@ test-guest: tools ## a stage of nightly: a cluster of one s390x guest with real 
 	bin/tools/vm run -cpus 1 -modules virtio_net -packages busybox-static,corosync -qemu '-smp 1,maxcpus=2 -nic user,model=virtio,restrict=on' \
 		-file dist/haobox-linux-s390x=/usr/sbin/haobox -file tools/mainframe/short=/short -- sh /short
 
-test-browser: build ## a stage of nightly: the manual's cluster, built by clicks; screenshots in bin/screenshots
+test-browser: build ## a stage of nightly: a web cluster with a quorum disk, built by clicks in luci; screenshots in bin/screenshots
 	tools/browser/run -v
 
 # The client is removed afterwards, so that no linter or other test finds an old one.
@@ -382,7 +382,7 @@ oracle: tools ## as root: 200 random stories on booted nodes, under Pacemaker 3 
 vmlab: ## as root: cases on virtual machines with kernels of their own: LVM, NFS, watchdogs; VMLAB names some
 	SMAPID_INSTANT=1 tools/vmlab/run $(VMLAB)
 
-mainframe: mainframe-packages ## as root: the manual's cluster on three emulated s390x guests; writes docs/dev/mainframe.md
+mainframe: mainframe-packages ## as root: a web cluster and its manager on three emulated s390x guests; writes docs/dev/mainframe.md
 	go -C tools test -c -tags browser,mainframe -o $(CURDIR)/bin/tools/ ./browser
 	tools/mainframe/run
 

@@ -50,6 +50,9 @@ type command struct {
 	hasHelp bool
 }
 
+// hasPage reports whether a command of haobox has a manual page of its own.
+func (c *command) hasPage() bool { return c.head != "help" }
+
 // describe reads the help of a command, and of all its subcommands.
 func (b binary) describe(t *testing.T, words ...string) *command {
 	t.Helper()

@@ -35,32 +35,65 @@ func TestPages(t *testing.T) {
 		name, file, aliases, links := fields[0], fields[0]+"."+fields[2], fields[3], fields[4]
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			page, c := read(t, file), b.describe(t, name)
+			c := b.describe(t, name)
 			needed := append(strings.Split(aliases, ","), "BEGIN synopsis:")
 			if strings.HasPrefix(links, "share/cluster/") {
 				needed = append(needed, "BEGIN parameters:")
 			} else {
 				needed = append(needed, "BEGIN options:")
 			}
+			if name == "haobox" {
+				needed = append(needed, "BEGIN index:")
+				checkMentions(t, b.checkPage(t, file, subject{applet: name, command: c}, needed)+b.checkCommandPages(t, c))
+				return
+			}
 			if len(c.subcommands) > 0 {
 				needed = append(needed, "BEGIN commands:")
 			}
-			for _, text := range needed {
-				if !strings.Contains(page, text) {
-					t.Errorf("%s lacks %q", file, text)
-				}
-			}
-			page = generatedPart.ReplaceAllStringFunc(page, func(old string) string {
-				return b.regenerate(t, name, c, old)
-			})
-			goldentest.Compare(t, file, page)
-			checkMentions(t, page)
+			checkMentions(t, b.checkPage(t, file, subject{applet: name, command: c}, needed))
 		})
 	}
 }
 
-// regenerate returns a generated part of the page of an applet. It keeps the notes of the old one.
-func (b binary) regenerate(t *testing.T, applet string, c *command, old string) string {
+// A subject is what a page describes: an applet, or the command of an applet that is at path.
+type subject struct {
+	applet          string
+	path            []string
+	command, parent *command
+}
+
+// checkCommandPages checks the page of each command of haobox, such as haobox-service(8), and returns their text.
+func (b binary) checkCommandPages(t *testing.T, haobox *command) (text string) {
+	t.Helper()
+	for _, c := range haobox.subcommands {
+		if !c.hasPage() {
+			continue
+		}
+		needed := []string{"BEGIN name:", "BEGIN synopsis:", "BEGIN description:"}
+		if len(c.subcommands) > 0 {
+			needed = append(needed, "BEGIN commands:")
+		}
+		text += b.checkPage(t, "haobox-"+c.head+".8", subject{"haobox", []string{c.head}, c, haobox}, needed)
+	}
+	return text
+}
+
+// checkPage checks that a page has the needed texts and that its generated parts are up to date, and returns it.
+func (b binary) checkPage(t *testing.T, file string, s subject, needed []string) string {
+	t.Helper()
+	page := read(t, file)
+	for _, text := range needed {
+		if !strings.Contains(page, text) {
+			t.Errorf("%s lacks %q", file, text)
+		}
+	}
+	page = generatedPart.ReplaceAllStringFunc(page, func(old string) string { return b.regenerate(t, s, old) })
+	goldentest.Compare(t, file, page)
+	return page
+}
+
+// regenerate returns a generated part of a page. It keeps the notes of the old one.
+func (b binary) regenerate(t *testing.T, s subject, old string) string {
 	t.Helper()
 	w := writer{notes: map[string]string{}}
 	for _, m := range note.FindAllStringSubmatch(old, -1) {
@@ -68,25 +101,32 @@ func (b binary) regenerate(t *testing.T, applet string, c *command, old string) 
 	}
 	m := generatedPart.FindStringSubmatch(old)
 	kind, unlisted, _ := strings.Cut(m[2], " of ")
+	c := s.command
 	if unlisted != "" {
-		c = b.describe(t, applet, unlisted)
+		c = b.describe(t, s.applet, unlisted)
 	}
 	switch kind {
+	case "name":
+		w.name(s.applet, c)
 	case "synopsis":
 		w.synopsis(c)
+	case "description":
+		w.command(s.path, c, s.parent, nil)
 	case "options":
 		w.options(nil, c.options)
+	case "index":
+		w.index(s.applet, c)
 	case "commands":
-		w.commands(nil, c)
+		w.commands(s.path, c)
 	case "parameters":
-		w.parameters(b.parameters(t, applet))
+		w.parameters(b.parameters(t, s.applet))
 	}
 	if w.Len() == 0 {
 		t.Errorf("the help has no %s", m[2])
 	}
-	for subject := range w.notes {
-		t.Errorf("there is a note on %q, which the help does not list: rename or remove the note", subject)
-		w.note(subject) // -update must not lose it
+	for key := range w.notes {
+		t.Errorf("there is a note on %q, which the help does not list: rename or remove the note", key)
+		w.note(key) // -update must not lose it
 	}
 	return m[1] + w.String() + m[3]
 }
@@ -100,6 +140,18 @@ func checkMentions(t *testing.T, page string) {
 	for _, mention := range option.FindAllString(page, -1) {
 		if !slices.Contains(known, mention) {
 			t.Errorf("the prose has %q, which the help does not list", mention)
+		}
+	}
+}
+
+// TestReferences checks that the pages refer only to those pages of haobox that exist.
+func TestReferences(t *testing.T) {
+	reference, all := regexp.MustCompile(`\bXr (haobox\S*) (\d)`), pages(t)
+	for _, page := range all {
+		for _, m := range reference.FindAllStringSubmatch(read(t, page), -1) {
+			if !slices.Contains(all, m[1]+"."+m[2]) {
+				t.Errorf("%s refers to %s(%s), which does not exist", page, m[1], m[2])
+			}
 		}
 	}
 }

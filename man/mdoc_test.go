@@ -131,17 +131,42 @@ func (w *writer) commands(path []string, parent *command) {
 		if len(c.usage) > 0 {
 			w.line(".Pp")
 		}
-		w.sentence(c.text)
-		if !w.note(path...) {
-			w.description(c.description)
-		}
-		own := slices.DeleteFunc(slices.Clone(c.options), func(o entry) bool {
-			_, hasNote := w.notes[strings.Join(path, " ")+" "+o.head]
-			return !hasNote && (isUniversal(o) || slices.Contains(parent.options, o))
-		})
-		w.options(path, w.referToSibling(own, parent.subcommands[:i]))
+		w.command(path, c, parent, parent.subcommands[:i])
 		w.commands(path, c)
 	}
+}
+
+// command writes what the command at path does, and its options. The page has described the earlier ones already.
+func (w *writer) command(path []string, c, parent *command, earlier []*command) {
+	w.sentence(c.text)
+	if !w.note(path...) {
+		w.description(c.description)
+	}
+	own := slices.DeleteFunc(slices.Clone(c.options), func(o entry) bool {
+		_, hasNote := w.notes[strings.Join(path, " ")+" "+o.head]
+		return !hasNote && (isUniversal(o) || slices.Contains(parent.options, o))
+	})
+	w.options(path, w.referToSibling(own, earlier))
+}
+
+// name writes the name and the summary of a command that has a page of its own.
+func (w *writer) name(applet string, c *command) {
+	w.line(".Nm", applet+"-"+c.head)
+	w.line(".Nd", c.text)
+}
+
+// index lists the commands of an applet with their pages.
+func (w *writer) index(applet string, parent *command) {
+	w.line(".Bl -tag -width Ds")
+	for _, c := range parent.subcommands {
+		if c.hasPage() {
+			w.line(".It Xr", applet+"-"+c.head, "8")
+		} else {
+			w.line(".It Cm", applet, c.head)
+		}
+		w.sentence(c.text)
+	}
+	w.line(".El")
 }
 
 // isUniversal reports whether all commands have an option, so that a page describes it only once.
