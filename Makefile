@@ -75,7 +75,7 @@ man: ## rewrite the generated parts of the manual pages
 	go test ./man -update
 
 snapshot: ## record what the coming release promises to keep compatible: make snapshot RELEASE=0.5.0
-	@[ -n '$(RELEASE)' ] || { echo 'usage: make snapshot RELEASE=0.5.0; see "Make a release" in CONTRIBUTING.md' >&2; exit 2; }
+	@[ -n '$(RELEASE)' ] || { echo 'usage: make snapshot RELEASE=0.5.0; see "Make a release" in docs/testing.md' >&2; exit 2; }
 	go test -vet=off -count=1 ./applets/internal/compattest -run TestPromises -snapshot '$(RELEASE)'
 
 site: ## the documents and manual pages as a static site with search, in dist/site; needs MkDocs and mandoc
@@ -206,7 +206,7 @@ mutate: ## break the code of safety and access, and see tests fail; MUTATE names
 fuzz: ## every fuzz target for FUZZTIME
 	tools/fuzz $(FUZZTIME)
 
-soak-roles: ## SEEDS random stories with copies, roles and replicated data; docs/dev/simulate.md
+soak-roles: ## SEEDS random stories with copies, roles and replicated data; docs/testing.md
 	go test -count=1 -timeout 0 -run 'TestRoles_(Data|Relations)' -v ./internal/sim -seeds $$(($(SEEDS) / 2)) -first $(FIRST)
 
 soak: ## SEEDS random stories of whole clusters in virtual time, on all processors
@@ -338,7 +338,7 @@ lab-recipes: ## as root: the recipes of docs/how-to/services/applications.md, wi
 	LAB_SUITE=trixie tools/lab/lab base
 	$(MAKE) lab LAB='$(notdir $(wildcard tools/lab/cases/recipe-*))'
 
-lab-cases: tools ## as root: all cases of docs/dev/faults.md once; takes hours
+lab-cases: tools ## as root: all cases of tools/lab/cases once; takes hours
 	@# Making an image would use up the time limit of a case.
 	for image in agents adopt firewalld ocf qdevice; do bash -c ". tools/lab/$$image.sh && tools/lab/lab base" || exit 1; done
 	LAB_PACKAGES=firewalld,netbase,prometheus tools/lab/lab base
@@ -362,7 +362,7 @@ test-postgres: ## as root: the system tests of the agent postgres, with the vers
 	go test -c -tags system -vet=off -o bin/postgres.test ./internal/services/postgres
 	tools/with-postgres '$(SUITE)' bin/postgres.test -test.timeout $(TEST_TIMEOUT)
 
-lab-all: tools ## as root: all cases of docs/dev/faults.md three times, and all pairs of faults; takes hours
+lab-all: tools ## as root: all cases of tools/lab/cases three times, and all pairs of faults; takes hours
 	tools/lab/run -j 2 -n 3 -o bin/lab
 
 nemesis: tools ## as root: random faults on booted clusters, round after round; NEMESIS has its options
@@ -382,7 +382,7 @@ oracle: tools ## as root: 200 random stories on booted nodes, under Pacemaker 3 
 vmlab: ## as root: cases on virtual machines with kernels of their own: LVM, NFS, watchdogs; VMLAB names some
 	SMAPID_INSTANT=1 tools/vmlab/run $(VMLAB)
 
-mainframe: mainframe-packages ## as root: a web cluster and its manager on three emulated s390x guests; writes docs/dev/mainframe.md
+mainframe: mainframe-packages ## as root: a web cluster and its manager on three emulated s390x guests; writes bin/mainframe/report.md
 	go -C tools test -c -tags browser,mainframe -o $(CURDIR)/bin/tools/ ./browser
 	tools/mainframe/run
 

@@ -24,7 +24,7 @@ import (
 // A version is a form of commands and snapshots, and how things are decided. All
 // members use the newest one that each of them knows: they say so before each
 // agreement, and change over at the same point of the order. So nodes of two releases
-// take the same decisions during a rolling update. CONTRIBUTING.md says how to add a version.
+// take the same decisions during a rolling update. docs/design.md says how to add a version.
 type Versioned interface {
 	// Versions returns the oldest and the newest version that the machine knows.
 	Versions() (oldest, newest uint8)

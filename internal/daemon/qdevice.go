@@ -14,7 +14,7 @@ import (
 
 // checkQdevice reports a quorum device that has lost its server although corosync still shows its vote. That happens
 // with the algorithm lms and the option wait_for_all, and the vote is gone at the next change of the members.
-// findings/qdevice-lms-shows-a-vote-without-qnetd.sh reproduces it.
+// tools/findings/qdevice-lms-shows-a-vote-without-qnetd.sh reproduces it.
 func (in *inspector) checkQdevice(ctx context.Context) []api.Problem {
 	q := in.conf.Qdevice
 	mayShowFalseVote := q != nil && q.Algorithm == config.QdeviceLMS && in.waitForAll

@@ -98,7 +98,7 @@ func TestDecisions(t *testing.T) {
 				at, what, _ := strings.Cut(strings.TrimSuffix(line, "\n"), " ")
 				if at == "knows" {
 					if got := knows(core); got != what {
-						t.Fatalf("line %d: decisions changed, and the version did not: see CONTRIBUTING.md, "+
+						t.Fatalf("line %d: decisions changed, and the version did not: see docs/design.md, "+
 							"\"Change a protocol or a decision\"\nwas %s\nis  %s", n, what, got)
 					}
 					continue

@@ -57,7 +57,7 @@
 //	guestwatch/      how a hypervisor reports a guest's end and tries a password
 //	ondemand/        the work of fence_check, fence_node and fence_ack_manual
 //
-// The code that switches a guest off is in internal/hypervisor. docs/rules/fencing.md lists the rules that hold.
+// The code that switches a guest off is in internal/hypervisor. docs/design.md lists the rules that hold.
 //
 // # Staleness
 //

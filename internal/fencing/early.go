@@ -20,7 +20,7 @@ import (
 //  4. The suspect is proven off when its fence devices say "off", the ring has stalled, and the others keep quorum.
 //
 // Nothing changes in the fence domain: the node becomes a victim as usual when corosync has noticed, and is switched
-// on again then. See "Failover before the token timeout" in docs/rules/fencing.md.
+// on again then. See "Failover before the token timeout" in docs/design.md.
 //
 // The ring is corosync's membership, and the engine is corosync itself. The fence domain is the group of all fence
 // daemons, whose master does the regular fencing. A Run is the number that matches the result of an agent to its

@@ -16,7 +16,7 @@ import (
 //
 // Logins that can wait take turns: one daemon at a time has the turn, and all nodes hear its verdict (the password
 // was accepted or refused) before the next turn. Logins that cannot wait run out of turn, and are counted too. The
-// urge of a login says which kind it is. See "Proofs and logins" in docs/rules/fencing.md.
+// urge of a login says which kind it is. See "Proofs and logins" in docs/design.md.
 //
 // Three urges cannot wait: UrgeFence fences a node, UrgeProbe asks whether a silent node has power, and UrgeReport
 // asks that about a node that was reported as failed. A refusal is counted in two records: one for the password

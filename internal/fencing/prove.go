@@ -19,7 +19,7 @@ import (
 //
 // A routine proof is one that the daemon makes by itself. An authoritative one comes from a real fencing, or from a
 // check on which a person insists. The Sum of a proof is the Fingerprint of the configuration that it was made with.
-// See "Proofs and logins" in docs/rules/fencing.md.
+// See "Proofs and logins" in docs/design.md.
 //
 // The group is that of all fence daemons. It has a replicated state, which changes only when a command that a daemon
 // has sent comes back to all in the same order. A victim is a node that must be fenced, and the master is the member

@@ -29,7 +29,7 @@ var (
 
 // The first byte of commands and snapshots is their version. The members of the
 // group use the newest one that all of them know: what is decided must be the same
-// everywhere. CONTRIBUTING.md says when there is a new one.
+// everywhere. docs/design.md says when there is a new one.
 const (
 	// version is the newest, and that of this release. It adds the cluster time to version 4 of release 0.3.0.
 	version = 5

@@ -10,7 +10,7 @@ import (
 )
 
 // This file is the fencer's side of fence_qdisk, which fences a node (the victim) by its own watchdog. guarantee.go
-// is the victim's side. See "The watchdog" in docs/rules/quorum.md.
+// is the victim's side. See "The watchdog" in docs/design.md.
 //
 //  1. Beforehand, the victim has given its guarantee: the promise that its hardware watchdog is armed.
 //  2. The fencer checks that it has quorum. It sends a probe through the ring, and asks the engine when that returns.

@@ -15,7 +15,7 @@ import (
 // by what the fence agents have really sent. An order, which is a request to a fence device to switch a node off,
 // cannot be taken back. So a victim must not rejoin once an order against it has gone out: it could be switched off
 // while it runs services. Nor may it rejoin once it was reported as off ("called off"), because its services may have
-// been taken over. The rules are in docs/rules/fencing.md.
+// been taken over. The rules are in docs/design.md.
 
 // bootGrace is how long a node that is back in the cluster is safe from the orders for its last boot, at least.
 const bootGrace = 10 * time.Second

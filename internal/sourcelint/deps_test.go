@@ -59,7 +59,7 @@ type rule struct {
 // Applets have the names of their commands (rg_test).
 var support = []string{"*test", "platform/testskip"}
 
-// floors are the subjects of internal, from the bottom (docs/dev/architecture.md).
+// floors are the subjects of internal, from the bottom (docs/design.md).
 var floors = [][]string{
 	{"util"}, {"config"}, {"cluster"}, {"api"}, {"statuspage"}, {"daemon"},
 	{"services", "fencing", "quorumdisk", "ksys"},
@@ -370,7 +370,7 @@ func TestDeps_RulesBite(t *testing.T) {
 }
 
 // TestDeps_List compares the packages from elsewhere that the binary contains
-// with docs/dev/deps.txt, so that a new one shows in a review.
+// with testdata/deps.txt, so that a new one shows in a review.
 func TestDeps_List(t *testing.T) {
 	t.Parallel()
 	systems := map[string][]string{}
@@ -392,14 +392,14 @@ func TestDeps_List(t *testing.T) {
 	slices.SortFunc(lines, func(a, b string) int { return strings.Compare(a[11:], b[11:]) })
 	got := "# Packages of other modules in the binary, and the systems that have them.\n" +
 		"# go test -run TestDeps_List ./internal/sourcelint -update rewrites this file.\n" + strings.Join(lines, "")
-	goldentest.Compare(t, top+"docs/dev/deps.txt", got)
+	goldentest.Compare(t, "testdata/deps.txt", got)
 }
 
-// TestDeps_Subjects checks that each folder of internal has a floor, and a row in docs/dev/architecture.md.
+// TestDeps_Subjects checks that each folder of internal has a floor, and a row in docs/design.md.
 func TestDeps_Subjects(t *testing.T) {
 	t.Parallel()
 	folders, err := fs.ReadDir(tree, "internal")
-	page, pageErr := fs.ReadFile(tree, "docs/dev/architecture.md")
+	page, pageErr := fs.ReadFile(tree, "docs/design.md")
 	if err := errors.Join(err, pageErr); err != nil {
 		t.Fatal(err)
 	}
@@ -409,8 +409,8 @@ func TestDeps_Subjects(t *testing.T) {
 			continue
 		}
 		names = append(names, f.Name())
-		if !bytes.Contains(page, []byte("| [`"+f.Name()+"`](../../internal/"+f.Name()+") |")) {
-			t.Errorf("docs/dev/architecture.md has no row for %s", f.Name())
+		if !bytes.Contains(page, []byte("| [`"+f.Name()+"`](../internal/"+f.Name()+") |")) {
+			t.Errorf("docs/design.md has no row for %s", f.Name())
 		}
 	}
 	if want := slices.Sorted(slices.Values(slices.Concat(floors...))); !slices.Equal(names, want) {

@@ -177,12 +177,12 @@ type Conn struct {
 
 // maxMessage is the most bytes that one system call writes. af_iucv makes one message of each write, although the
 // socket is a stream. It refuses one above about 70 KiB with EMSGSIZE, and over HiperSockets it drops what exceeds
-// the device's frame without an error (findings/af-iucv-drops-the-end-of-a-write.sh). Our choice: half of such a
+// the device's frame without an error (tools/findings/af-iucv-drops-the-end-of-a-write.sh). Our choice: half of such a
 // frame.
 const maxMessage = 32 << 10
 
 // Write writes all of b, in as many messages as that takes. It sends no empty one, which the peer would take for the
-// end of the stream (findings/af-iucv-empty-write-ends-the-stream.sh).
+// end of the stream (tools/findings/af-iucv-empty-write-ends-the-stream.sh).
 func (c *Conn) Write(b []byte) (written int, err error) {
 	c.writing.Lock()
 	defer c.writing.Unlock()

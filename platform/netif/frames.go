@@ -141,7 +141,7 @@ func checksum(b []byte) uint16 {
 }
 
 // decodeNDP reads a packet and checks what RFC 4861, section 7.1, demands. mdlayher/ndp v1.1.0 cannot do it: it
-// refuses a valid packet with a long option, and the address would seem free (findings/ndp-refuses-long-options.sh).
+// refuses a valid packet with a long option, so the address seems free (tools/findings/ndp-refuses-long-options.sh).
 func decodeNDP(b []byte) (ndp, error) {
 	if len(b) < ipv6Size+ndpSize {
 		return ndp{}, errNotNDP

@@ -133,7 +133,7 @@ has_theirs() { if [ "$1" = n1 ]; then has n1 fence-agents "$2"; else has "$1" fe
 # verify NODE: the files of both sides are as they were packed, and nothing that they require is missing.
 verify() {
 	if [ "$1" = n1 ]; then
-		# One at a time: findings/dpkg-verify-mixes-up-a-diverted-link.sh
+		# One at a time: tools/findings/dpkg-verify-mixes-up-a-diverted-link.sh
 		must n1 '! dpkg -l | awk "/^ii +(haobox|fence-agents)/ {print \$2}" | xargs -n 1 dpkg --verify 2>&1 | grep .'
 	else
 		must "$1" 'rpm -q fence-agents-all; rpm -Va'

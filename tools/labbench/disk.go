@@ -21,7 +21,7 @@ const diskSize = 10 << 20
 var diskMaster = regexp.MustCompile(`(?m)^ *(\d) Master `)
 
 // diskLoss measures the outage of a web service when z/VM logs its node off. The cluster has two nodes and a quorum
-// disk, like the example in the manual that docs/dev/sources.md cites. name is that of the figure. The service runs on
+// disk, like the example in Sine Nomine's HAO installation guide. name is that of the figure. The service runs on
 // the master of the quorum disk for "disk-master", and on the other node otherwise.
 func (l *lab) diskLoss(ctx context.Context, name string) error {
 	file := filepath.Join(stageDir, name)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # The steps source this file, which adds to the case library of tools/lab what it takes to write a page. A step prints its
-# part of docs/dev/mainframe.md on standard output and its progress on standard error. The first failed check ends it.
+# part of the report on standard output and its progress on standard error. The first failed check ends it.
 guests=tools/mainframe/guests
 # The guests outlive a step, and step 0 installs haobox.
 case_lab=$guests LAB_KEEP=1 LAB_BUILD=none

@@ -1,5 +1,5 @@
 // Mutate breaks the code that decides safety and access, in one place at a time, and
-// fails if no test notices. Run it at the root of the module. See docs/dev/mutation.md.
+// fails if no test notices. Run it at the root of the module. See docs/testing.md.
 //
 //	mutate [-j N] [-resume] [-plain] [-budget DURATION] [FILE | PACKAGE-FOLDER]...
 package main

@@ -30,7 +30,7 @@ import (
 	"golang.org/x/tools/go/packages"
 )
 
-// gremlins chooses the operators to change. docs/dev/mutation.md says why it does not run the tests.
+// gremlins chooses the operators to change. Its own runner would build a package again for each mutant.
 const gremlins = "github.com/go-gremlins/gremlins/cmd/gremlins@v0.6.0"
 
 // logs matches the functions that only write to a log. Their calls are not mutated.

@@ -1,5 +1,5 @@
 // nemesis lets random faults and operators' commands happen to booted clusters, round after round, and judges each
-// round. docs/dev/faults.md says what it does and what it expects. Run it as root from the top of a checkout, after
+// round. docs/testing.md says what it does and what it expects. Run it as root from the top of a checkout, after
 // "make tools".
 //
 // All files use these terms:

@@ -49,7 +49,7 @@ var topics = []topic{
 	{"json", collectJSON, "Keep the field and its type, and add a new one beside it."},
 	{"api", collectAPI, "Keep the address and its fields, and add new ones that are optional."},
 	{"metrics", collectMetrics, "Keep the metric and its labels, and add a new one beside it."},
-	{"protocols", collectProtocols, `Restore the golden files, and see "Change a protocol" in CONTRIBUTING.md.`},
+	{"protocols", collectProtocols, `Restore the golden files, and see "Change a protocol" in docs/design.md.`},
 }
 
 // TestPromises holds this tree against the snapshots of all releases.

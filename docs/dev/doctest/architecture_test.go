@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// TestArchitecture checks that each step of the three paths names a function of the file that it links to.
+// TestArchitecture checks that each step of the paths through the code names a function of the file that it links to.
 func TestArchitecture(t *testing.T) {
 	atTop(t)
-	page, err := os.ReadFile("docs/dev/architecture.md")
+	page, err := os.ReadFile("docs/design.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -20,7 +20,7 @@ func TestArchitecture(t *testing.T) {
 	}
 	for _, step := range steps {
 		name, file := step[1], step[2]
-		source, err := os.ReadFile(filepath.Join("docs/dev", file))
+		source, err := os.ReadFile(filepath.Join("docs", file))
 		if !regexp.MustCompile(`(?m)^func (\([^)]*\) )?` + name + `\(`).Match(source) {
 			t.Errorf("%s has no function %s: %v", file, name, err)
 		}

@@ -75,7 +75,7 @@ func TestGuides_CommandsExist(t *testing.T) {
 			t.Errorf("found no fault in %q", wrong)
 		}
 	}
-	pages := readPages(t, slices.Concat(guides, []string{"README.md", "docs/dev/*.md", "docs/rules/*.md"})...)
+	pages := readPages(t, slices.Concat(guides, []string{"README.md", "docs/*.md"})...)
 	for name, text := range pages {
 		for _, match := range typedCommand.FindAllStringSubmatch(text, -1) {
 			arguments := match[1] + match[2]

@@ -81,28 +81,19 @@ func TestServices_Example(t *testing.T) {
 	}
 }
 
-// TestIndex: the users' index and that of the contributors each list their pages exactly once. The decisions have
-// their own index.
+// TestIndex: the index lists each page exactly once.
 func TestIndex(t *testing.T) {
 	atTop(t)
-	const users, contributors = "docs/README.md", "docs/dev/README.md"
-	listed := map[string]map[string]int{users: {}, contributors: {}}
-	for index, text := range readPages(t, users, contributors) {
-		for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(text, -1) {
-			listed[index][filepath.Join(filepath.Dir(index), link[1])]++
-		}
+	const index = "docs/README.md"
+	listed := map[string]int{}
+	for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(readPages(t, index)[index], -1) {
+		listed[filepath.Join(filepath.Dir(index), link[1])]++
 	}
 	err := filepath.WalkDir("docs", func(page string, _ fs.DirEntry, err error) error {
-		isDecision := filepath.Dir(page) == "docs/dev/adr" && filepath.Base(page) != "README.md"
-		if filepath.Ext(page) != ".md" || page == users || isDecision {
+		if filepath.Ext(page) != ".md" || page == index || strings.HasPrefix(page, "docs/dev/") {
 			return err
 		}
-		index := users
-		forContributors := strings.HasPrefix(page, "docs/dev/") || strings.HasPrefix(page, "docs/rules/")
-		if forContributors && page != contributors {
-			index = contributors
-		}
-		if n := listed[index][page]; n != 1 {
+		if n := listed[page]; n != 1 {
 			t.Errorf("%s lists %s %d times, want once", index, page, n)
 		}
 		return err

@@ -1,6 +1,6 @@
 // Package setup makes a machine the first node of a cluster, or a further one. It writes the node's entry for
 // cluster.conf, tries its fencing before anything changes, and starts the cluster. Package invitation brings
-// the entry to the cluster, and the files back. docs/rules/changes.md has the rules.
+// the entry to the cluster, and the files back. docs/design.md has the rules.
 package setup
 
 import (

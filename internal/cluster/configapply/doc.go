@@ -1,5 +1,5 @@
 // Package configapply changes the configuration of a cluster. Every command and daemon that takes part in a change
-// calls this package; docs/rules/changes.md has the rules.
+// calls this package; docs/design.md has the rules.
 //
 // A change is one transaction. It is led by the worker of ricci, the process that serves the node API (Node.Lead):
 //

@@ -21,7 +21,7 @@ const (
 //
 // The ring is corosync's membership. While it is being formed again, corosync queues each change of a quorum device's
 // vote. It forms the new ring with the present vote, and then applies the queued ones in turn
-// (findings/corosync-replays-old-votes.sh). A vote that was withdrawn and cast again would thus stop all services, and
+// (tools/findings/corosync-replays-old-votes.sh). A vote that was withdrawn and recast would stop all services, and
 // the reverse would give quorum to the wrong side.
 type quorumReader struct {
 	next func(context.Context) (corosync.QuorumEvent, error)

@@ -141,7 +141,7 @@ func (l Links) State(ctx context.Context, node, link int) (LinkState, error) {
 		return nil
 	})
 	// knet counts each retry of a ping as another packet, and retries often while the other node has stopped its
-	// corosync. So the retries are subtracted. findings/knet-counts-a-retried-ping-twice.sh shows this.
+	// corosync. So the retries are subtracted. tools/findings/knet-counts-a-retried-ping-twice.sh shows this.
 	attempts, retries := values["tx_ping_packets"], values["tx_ping_retries"]
 	pings := attempts - min(retries, attempts)
 	return LinkState{Connected: values["connected"] != 0, Pings: pings, Pongs: values["rx_pong_packets"]}, err

@@ -1,5 +1,5 @@
 // Package keystore writes the record of a node's keys and secrets, repairs their files, and exchanges the record with
-// the other members. Package secrets has the rules of the record; see also docs/rules/security.md.
+// the other members. Package secrets has the rules of the record; see also docs/design.md.
 //
 // The record has an entry with the value of each key and secret, and each entry has a file from which programs read
 // it. Each new value is a new "generation". A file that differs from its entry is either an "edit", which a person has

@@ -1,5 +1,5 @@
 // Package trust has the types for the clients and nodes that a cluster trusts, and for revoking that trust. It does no
-// I/O, because package truststore keeps the records of a node. docs/rules/security.md has the rules.
+// I/O, because package truststore keeps the records of a node. docs/design.md has the rules.
 package trust
 
 import (

@@ -1,6 +1,6 @@
 // Package confchange decides what a new cluster.conf means for a running cluster. Compare classifies each difference,
 // and lists the steps that activate the file. All tools and daemons ask it, so that they refuse the same changes. See
-// docs/rules/changes.md.
+// docs/design.md.
 //
 // An activation makes a new file the running configuration. One node, the leader, tells all members to take each Step
 // in turn. The preflight comes before that: the members check whether they could run the new resources.

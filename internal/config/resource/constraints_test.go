@@ -16,7 +16,7 @@ import (
 // forgotten reports a step of the guide that was left out.
 func forgotten(t *testing.T, step int, format string, args ...any) {
 	t.Helper()
-	t.Errorf(`%s; see step %d of "Add a placement rule" in docs/dev/architecture.md`,
+	t.Errorf(`%s; see step %d of "Add a placement rule" in docs/design.md`,
 		fmt.Sprintf(format, args...), step)
 }
 

@@ -76,7 +76,7 @@ func startGlewlwyd(t *testing.T) *httptest.Server {
 }
 
 // providerKey returns a P-256 key whose coordinates do not begin with a zero byte. glewlwyd 2.7.5 would publish such a
-// coordinate too short, and nobody could log in; see findings/rhonabwy-shortens-a-coordinate.sh.
+// coordinate too short, and nobody could log in; see tools/findings/rhonabwy-shortens-a-coordinate.sh.
 func providerKey() tls.Certificate {
 	for {
 		pair := newTLS().Certificates[0]

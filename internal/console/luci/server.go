@@ -1,5 +1,5 @@
 // Package luci is the web console: one HTTPS server for many clusters. It talks to
-// ricci on the nodes through package client. Its rules are in docs/rules/security.md.
+// ricci on the nodes through package client. Its rules are in docs/design.md.
 //
 // Where to look:
 //

@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// TestVerdicts has the statuses that findings/chkexpiry-fails-for-a-young-password.sh sees.
+// TestVerdicts has the statuses that tools/findings/chkexpiry-fails-for-a-young-password.sh sees.
 func TestVerdicts(t *testing.T) {
 	t.Parallel()
 	for what, tc := range map[string]struct {

@@ -8,7 +8,7 @@
 //	driver.go     tries a password with one logon
 //
 // Sources: IBM's client zhmcclient for the requests and codes, and runs of the Python fence_ibmz 4.12.1.
-// None of this has run on a real HMC. docs/rules/hypervisors.md says what counts as proof that a partition is off.
+// None of this has run on a real HMC. docs/design.md says what counts as proof that a partition is off.
 package hmc
 
 import (

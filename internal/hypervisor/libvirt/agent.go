@@ -9,7 +9,7 @@
 //	watcher.go  follows the events of the hosts for fenced; reports.go decides what they mean
 //	voter.go    passes on the output of "virsh event", for guests that another agent fences
 //
-// Sources: libvirt's manuals, and runs of libvirtd. docs/rules/hypervisors.md says when a guest counts as off.
+// Sources: libvirt's manuals, and runs of libvirtd. docs/design.md says when a guest counts as off.
 package libvirt
 
 import (

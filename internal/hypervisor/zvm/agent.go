@@ -17,7 +17,7 @@
 //
 // Sources: chapters 5.3 to 5.6 and 8 of the manual of the High Availability Option ("the manual"); IBM's "Systems
 // Management Application Programming" for the functions and codes. "The Python agent" is fence_zvmip of the project
-// fence-agents. docs/rules/hypervisors.md says when a guest counts as off.
+// fence-agents. docs/design.md says when a guest counts as off.
 package zvm
 
 import (

@@ -13,7 +13,7 @@ import (
 
 // While an adoption is open, another cluster manager has started the services, and may get them back. So no agent
 // does anything but check, whatever happens. This node checks every resource before each join. It joins only when
-// each service runs here completely or not at all, and on no other node. See "Adoption" in docs/rules/pacemaker.md.
+// each service runs here completely or not at all, and on no other node. See "Adoption" in docs/design.md.
 
 // lookAgainAfter is the pause before a node that cannot join checks its resources again. Our choice: a person is
 // cleaning up meanwhile, and waits for the result.

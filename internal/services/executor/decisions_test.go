@@ -121,7 +121,7 @@ func replay(t *testing.T, text string) {
 			}
 			if got := known(core); got != want {
 				t.Fatalf("line %d: decisions changed, and the version did not: "+
-					"see CONTRIBUTING.md, \"Change a protocol or a decision\"\nwas\n%sis\n%s", i+1, want, got)
+					"see docs/design.md, \"Change a protocol or a decision\"\nwas\n%sis\n%s", i+1, want, got)
 			}
 			continue
 		}

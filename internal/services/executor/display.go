@@ -12,7 +12,7 @@ import (
 )
 
 // The replicated state says who is responsible for a service, which is not always what
-// the service does. This file says what people are shown; see docs/rules/status.md. It decides nothing.
+// the service does. This file says what people are shown; see docs/design.md. It decides nothing.
 //
 // A record is the replicated state of one service, and rr.services.locals has what this node itself knows of the
 // services that it may be running. A node is "alive" if its rgmanager has joined the group; Alive is false for a nil

@@ -1,5 +1,5 @@
 // Package healthcheck finds out whether the services serve. It decides when to ask and what the answers mean, and does
-// no I/O: package prober asks. See docs/rules/services.md.
+// no I/O: package prober asks. See docs/design.md.
 package healthcheck
 
 import (

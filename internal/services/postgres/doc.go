@@ -2,7 +2,7 @@
 //
 // rgmanager decides which instance is the primary and which is the synchronous standby. This package carries that out,
 // and reports what the server and its files really hold. resource.ActionPromote and the constants beside it say what
-// each action promises, and docs/rules/postgres.md has the rules.
+// each action promises, and docs/design.md has the rules.
 //
 // The words are PostgreSQL's. A primary takes writes. A standby replays the primary's WAL, and the synchronous
 // standby is the one that commits wait for. A switchover is a planned change of the primary, and a failover an

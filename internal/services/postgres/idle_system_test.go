@@ -213,7 +213,7 @@ func TestReal_PostgresSmartShutdown(t *testing.T) {
 	// A frozen service gets no checks, but its primary is still asked for its standbys.
 	a.restartInstance()
 	a.want(agents.OK, "promote", resource.Instance{})
-	// See findings/postgres-smart-shutdown-during-promotion.sh.
+	// See tools/findings/postgres-smart-shutdown-during-promotion.sh.
 	until(t, "the promotion is over", func() bool {
 		return a.sql("SELECT count(*) FROM pg_stat_activity WHERE backend_type = 'walwriter'") == "1"
 	})

@@ -2,7 +2,7 @@
 // It also takes their units over: it stops them, and disables them at boot, so that nothing runs twice.
 //
 // One rgmanager calls Run. It sends each Question to all members, whose Node answers it. Afterwards a Watch on each
-// node repeats the same checks, for as long as the services are configured. See docs/rules/changes.md.
+// node repeats the same checks, for as long as the services are configured. See docs/design.md.
 package preflight
 
 import (

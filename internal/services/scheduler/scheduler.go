@@ -27,9 +27,9 @@
 //	successor.go      a successor stays unless another node has a better score
 //	preferred.go      a node that somebody asked for wins if it may run the service
 //
-// Each rule is in the table of verdict.go, in nodeRules or in serviceRules; docs/dev/architecture.md has the steps to
-// add one. All nodes must choose alike, also during an update, so first read "Change a protocol or a decision" in
-// CONTRIBUTING.md.
+// Each rule is in the table of verdict.go, in nodeRules or in serviceRules; docs/design.md has the steps to
+// add one. All nodes must choose alike, also during an update, so first read the section
+// "Change a protocol or a decision" there.
 package scheduler
 
 import (

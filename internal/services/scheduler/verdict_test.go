@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-const step3 = `see step 3 of "Add a placement rule" in docs/dev/architecture.md`
+const step3 = `see step 3 of "Add a placement rule" in docs/design.md`
 
 func TestVerdicts_RowsAreComplete(t *testing.T) {
 	t.Parallel()

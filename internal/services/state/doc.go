@@ -1,5 +1,5 @@
 // Package state is what all nodes decide alike about services: which node runs each, and what follows a failure or
-// a request. Behavior and words are those of rgmanager 3.2 (rgmanager(8), clusvcadm(8)) unless docs/rules/services.md
+// a request. Behavior and words are those of rgmanager 3.2 (rgmanager(8), clusvcadm(8)) unless docs/design.md
 // says otherwise.
 //
 // State is a replicated state machine. Every member applies the same messages in the same order, and comes to the

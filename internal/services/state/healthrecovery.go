@@ -1,4 +1,4 @@
-// This file decides what is done for a service whose health check fails: "Health checks" in docs/rules/services.md.
+// This file decides what is done for a service whose health check fails: "Health checks" in docs/design.md.
 
 package state
 

@@ -17,7 +17,7 @@ import (
 // role, and the clone is the service that consists of all instances.
 //
 // Five rules make sure that no acknowledged commit is lost. This file is their replicated part, and executor/pair.go
-// is what the nodes do. docs/rules/postgres.md has the wider rules.
+// is what the nodes do. docs/design.md has the wider rules.
 //
 //  1. Catch up first. A standby gets the right only when commits wait for it, and it has all earlier commits.
 //  2. Resign first. Commits stop waiting for the standby only when it has given up the right, or can no longer use it.

@@ -21,7 +21,7 @@ import (
 //
 // So a service may be running on its successor without the state knowing it. To end an appointment, the state revokes
 // it, and the successor confirms that by resigning. This file is the replicated part, and executor/takeover.go has
-// what nodes do. See also docs/rules/fencing.md.
+// what nodes do. See also docs/design.md.
 //
 // If the successor does not answer, the appointer "dismisses" it once its lease has run out. A successor reserves the
 // capacity that its service would use. A node that is not a member is "Safe" if it is off or has left cleanly.

@@ -4,7 +4,7 @@ import "errors"
 
 // Nodes are updated one by one, so several releases decide together. They use the newest version of the protocol that
 // all of them know (cluster.Versioned). A version is the bytes of messages and snapshots, and all that Apply decides.
-// CONTRIBUTING.md says how to make a new one.
+// docs/design.md says how to make a new one.
 const (
 	// Version is the newest version that this release knows. Version 9 adds to version 8:
 	//   - the temporary standby, and the outages in Readiness;

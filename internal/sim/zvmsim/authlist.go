@@ -13,7 +13,7 @@ import (
 // the AUTHLIST grants one requester one function on one target guest (an image). The NAMELIST defines lists whose
 // names may stand in any of these three fields.
 
-// The columns of an AUTHLIST record, counted from 1, as section 4.4.3 of the manual (see docs/dev/sources.md) shows
+// The columns of an AUTHLIST record, counted from 1, as section 4.4.3 of Sine Nomine's HAO installation guide shows
 // them above its example. Each field is 64 characters wide; one blank stands
 // between two fields.
 const (

@@ -211,7 +211,7 @@ func Default(guests ...string) Config {
 }
 
 // DefaultOtherUsers makes the operator's log of a system with two guests say "USERS = 60", like the real log that it
-// imitates (figure 21 of "the manual" in docs/dev/sources.md).
+// imitates (figure 21 of Sine Nomine's HAO installation guide).
 const DefaultOtherUsers = 58
 
 // DefaultLevel is the functional level of z/VM 7.2.

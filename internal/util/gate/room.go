@@ -1,6 +1,6 @@
 // Package gate protects a server against clients that have not logged in: it keeps them from using up its connections,
 // and from guessing passwords. A Room limits connections, Guesses limits failed logins, and Proxies finds the client
-// behind a reverse proxy. Nothing here reads a clock. See docs/rules/security.md.
+// behind a reverse proxy. Nothing here reads a clock. See docs/design.md.
 package gate
 
 import (

@@ -80,7 +80,7 @@ func (c checkout) commit(subject string) string {
 		subject+"' && git rev-parse HEAD", `\w+`)
 }
 
-// release makes the commit of a release, as CONTRIBUTING.md says.
+// release makes the commit of a release, as docs/testing.md says.
 func (c checkout) release(version, changelog string) string {
 	c.t.Helper()
 	c.write(folder+"VERSION", version+"\n")

@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 #
 # The back end "containers": each of the machines n1 to n9 is a systemd-nspawn container on an overlay, with a network
-# and control groups of its own. They boot in seconds, and share this computer's kernel; docs/dev/faults.md lists what
+# and control groups of its own. They boot in seconds, and share this computer's kernel; docs/testing.md lists what
 # follows from that. After "systemctl reboot" in a machine, the watcher boots it again; for z/VM it stays logged on.
 #
 #   lab build CHECKOUT [COMMIT]  without COMMIT, that build is also the default for LAB_BUILD

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Containers that are hardened as the CIS benchmarks and the STIGs for RHEL and SLES demand. docs/dev/faults.md lists the
+# Containers that are hardened as the CIS benchmarks and the STIGs for RHEL and SLES demand. docs/testing.md lists the
 # rules, and the case machines-are-hardened proves each. The comments have their names in ComplianceAsCode.
 #
 # The rules are a layer of the root file system, so they hold from each boot on, also after a case has erased a disk.

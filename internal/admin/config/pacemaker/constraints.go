@@ -91,7 +91,7 @@ func (t *translation) chain(s *service) {
 	for i, x := range steps {
 		// Only the first part is colocated with a role, and the other parts with that first part. If two parts were
 		// colocated with the role, one that has to leave the node might not take the role along
-		// (findings/pacemaker-second-follower-holds-the-promoted-role.sh).
+		// (tools/findings/pacemaker-second-follower-holds-the-promoted-role.sh).
 		switch {
 		case x.of == "" && x.part != s.parts[0]:
 			t.colocate(x, step{part: s.parts[0]}, infinity, "")

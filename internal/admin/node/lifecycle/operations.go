@@ -1,6 +1,6 @@
 // Package lifecycle starts, stops, reboots, fences and removes nodes, and starts, stops and destroys the cluster. The
 // node that gets the request checks it, asks the user and leads the steps. Each machine stops and wipes itself, in
-// ricci's worker, which is not part of what it stops. docs/rules/changes.md has the rules.
+// ricci's worker, which is not part of what it stops. docs/design.md has the rules.
 package lifecycle
 
 import (

@@ -1,5 +1,5 @@
 // Package longop runs the long operations of a cluster, such as a roll or the removal of a node.
-// docs/rules/changes.md has their rules.
+// docs/design.md has their rules.
 //
 // A [Kind] turns recorded state into a list of steps. A handler of the node API calls its Start, which takes the
 // cluster's one lock, runs the checks, and then runs the steps even if the client goes away. Its process is then

@@ -1,3 +1,3 @@
 // Package qdisk adds, removes and shows the quorum disk of a running cluster, together with its watchdogs and its
-// fence method. docs/rules/quorum.md has the rules.
+// fence method. docs/design.md has the rules.
 package qdisk

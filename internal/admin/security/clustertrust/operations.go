@@ -1,7 +1,7 @@
 // Package clustertrust lists and revokes trusted clients on all nodes of a cluster, and locks removed nodes out. It
 // implements "haobox security trust" and luci's page Trust. Each node keeps its own clients (package truststore).
 // The revocations are in the cluster's record of keys and secrets, which also says on which nodes each client runs.
-// To "wipe" a removed node is to delete the cluster's secrets on it. docs/rules/security.md has the rules.
+// To "wipe" a removed node is to delete the cluster's secrets on it. docs/design.md has the rules.
 package clustertrust
 
 import (

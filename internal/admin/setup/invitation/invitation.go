@@ -1,6 +1,6 @@
 // Package invitation lets a new node join a cluster once, without a password. A node of the cluster makes a token with
 // Invite. A person or luci takes it to the new machine, which joins. The records of the invitations are in package
-// truststore. docs/rules/changes.md and security.md have the rules.
+// truststore. docs/design.md has the rules.
 //
 // The new machine is a guest of the node API on the inviting node. It calls these operations:
 //

@@ -35,7 +35,7 @@ import (
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// The expectations in this file come from ricci(8) and docs/rules/security.md.
+// The expectations in this file come from ricci(8) and docs/design.md.
 
 const (
 	rightPassword = "secret-7F"

@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file keeps the keys and secrets intact, and the same on all members. A node that has missed a new password
-// could otherwise not fence, and would use up the tries at the fence device. See docs/rules/security.md.
+// could otherwise not fence, and would use up the tries at the fence device. See docs/design.md.
 //
 // The "record" is a node's list of the keys and secrets, with their values. In an "exchange", the members compare
 // their records, and the "survey" has each node's answer. An "edit" is a file that a person has changed on one node,

@@ -5,7 +5,7 @@
 // that for a list of addresses, if it is enabled on both sides. The files are those of
 // IBM's "Device Drivers, Features, and Commands", section "Taking over IP addresses".
 //
-// No test has a real card: see docs/dev/fakes.md.
+// No test has a real card: see docs/testing.md.
 package qeth
 
 import (

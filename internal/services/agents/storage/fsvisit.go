@@ -137,7 +137,7 @@ func (f FileSystem) Visit(
 const groupActive, groupInactive = "y", "n"
 
 // setActivation activates or deactivates a group without changing its owner. LVM runs with the owner's system
-// ID for that; see findings/lvm-extra-system-ids-do-not-activate.sh.
+// ID for that; see tools/findings/lvm-extra-system-ids-do-not-activate.sh.
 func setActivation(ctx context.Context, env platform.Env, group, active string) error {
 	c := groupCall(env, group)
 	g, err := lvmAgent{}.readGroup(ctx, c)
@@ -153,7 +153,7 @@ func setActivation(ctx context.Context, env platform.Env, group, active string) 
 }
 
 // writeProtect makes a device read-only on this node, and returns a function that restores its old state. Even with
-// "ro,noload", ext4 frees orphaned inodes as it is mounted; see findings/ext4-writes-despite-ro-noload.sh.
+// "ro,noload", ext4 frees orphaned inodes as it is mounted; see tools/findings/ext4-writes-despite-ro-noload.sh.
 func writeProtect(ctx context.Context, c *agents.Call, device string) (undo func(), err error) {
 	was, err := c.Query(ctx, agents.QueryLimit, "blockdev", "--getro", device)
 	if err != nil || strings.TrimSpace(was) == "1" {

@@ -218,7 +218,7 @@ func (l lvmAgent) tagGroup(ctx context.Context, c *agents.Call, g *volumeGroup, 
 		return err
 	}
 	// vgchange fails and sets no tag if autoactivation is already off; see
-	// findings/lvm-drops-the-tag-if-autoactivation-is-off.sh. For a partial group, LVM refuses the option altogether.
+	// tools/findings/lvm-drops-the-tag-if-autoactivation-is-off.sh. For a partial group, LVM refuses that option.
 	// If the group has a tag "haobox:ID=NODE", though, an earlier start has already run this function.
 	setByOtherNode := g.partial && len(g.pairs) > 0
 	alreadyOff := strings.Contains(o.Text, "already no") || setByOtherNode

@@ -2,7 +2,7 @@
 
 // A new cluster.conf is "pending" until the services have been verified with it, and is rolled back if that fails.
 // This file makes such a failure quick: it confirms the start of a changed script with a status check, and after a
-// failed start it delays the recovery until the rollback. See docs/rules/changes.md.
+// failed start it delays the recovery until the rollback. See docs/design.md.
 
 package rgmanagerhost
 

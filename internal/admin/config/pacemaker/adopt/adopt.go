@@ -7,7 +7,7 @@
 //  3. Once that property is set, each node goes on by itself, and replaces Pacemaker with haobox.
 //
 // To undo this, each node starts Pacemaker again and sets its attribute to markBack. When all have done so,
-// Pacemaker's maintenance mode is turned off and the property is deleted. See docs/rules/pacemaker.md.
+// Pacemaker's maintenance mode is turned off and the property is deleted. See docs/design.md.
 package adopt
 
 import (

@@ -5,7 +5,7 @@
 // The CIB is Pacemaker's configuration in XML, and a primitive is a single resource in it.
 //
 // The package only computes: the caller reads the files. docs/reference/pacemaker.md has the mapping, and
-// docs/rules/pacemaker.md the rules.
+// docs/design.md the rules.
 //
 //	convert.go   the steps, and the check of the result
 //	report.go    the three lists
