@@ -153,9 +153,7 @@ install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, uni
 	@set -e; for part in defaults meta tasks; do \
 		install -D -m 644 packaging/ansible/haobox/$$part/main.yml '$(SHARE)'/ansible/roles/haobox/$$part/main.yml; \
 	done
-	install -d '$(SHARE)/doc/haobox/examples'
-	install -m 644 packaging/copyright CHANGELOG.md docs/how-to/operate/automation.md docs/how-to/install/fips.md docs/how-to/services/gfs2.md docs/how-to/operate/monitoring.md docs/how-to/install/rhel-and-sles.md docs/how-to/install/update.md docs/how-to/install/update-from-0.3.md '$(SHARE)/doc/haobox/'
-	install -m 644 conf/cluster.conf.example conf/cluster.rng conf/alerts.yml conf/grafana.json conf/haobox.te conf/openapi.json '$(SHARE)/doc/haobox/examples/'
+	tools/install-docs '$(SHARE)/doc/haobox'
 	bin/haobox node install --root '$(or $(DESTDIR),/)' --prefix '$(PREFIX)'
 
 uninstall: build ## remove what install put there, but for configuration
