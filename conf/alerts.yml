@@ -1,4 +1,4 @@
-# Rules for Prometheus: what somebody should look at. monitoring.md says how to scrape the nodes.
+# Rules for Prometheus: what somebody should look at. /usr/share/doc/haobox/guides/monitoring.md says how to scrape the nodes.
 # One Prometheus can watch many clusters, so every rule keeps the label "cluster".
 groups:
   - name: haobox
@@ -153,7 +153,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.cluster }}: the quorum disk or a heuristic fails on {{ $labels.instance }}"}
-      # docs/reference/problems.md has the kinds. Those that are left out here have a rule above.
+      # /usr/share/doc/haobox/reference/problems.md has the kinds. Those that are left out here have a rule above.
       - alert: NeedsAttention
         expr: |
           group by (cluster, kind, object) (

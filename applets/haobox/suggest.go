@@ -23,12 +23,18 @@ var otherWords = map[string]string{
 	"rollback": "undo", "unfreeze": "thaw", "manage": "thaw", "unmanage": "freeze", "upgrade": "roll",
 }
 
+// otherCommands maps words to whole commands, where the closest spelling would suggest nothing, or the opposite.
+var otherCommands = map[string]string{
+	"unstandby": "node standby NODE --off", "arm": "cluster maintenance off", "disarm": "cluster maintenance on",
+	"test-alert": "alert test", "corosync-conf": "config corosync",
+}
+
 // similar returns the commands that word may stand for. It tries, in this order: our word for another tool's, a
 // command of exactly that name at any depth or in others, and the name that is spelled most alike. Hidden commands are
 // never suggested. others maps further words to their suggestions.
 func similar(word string, commands []*cli.Command, others map[string][]string) []string {
-	if word == "unstandby" { // The closest name, "standby", means the opposite.
-		return []string{Name + " node standby NODE --off"}
+	if command, ok := otherCommands[word]; ok {
+		return []string{Name + " " + command}
 	}
 	names := visibleNames(commands)
 	for ours := range strings.FieldsSeq(otherWords[word]) {

@@ -53,7 +53,7 @@ type Agreement struct {
 }
 
 // UpdateAdvice tells an administrator what to do about members without a common version.
-const UpdateAdvice = "run the same haobox release on all nodes, as /usr/share/doc/haobox/update.md describes"
+const UpdateAdvice = "run the same haobox release on all nodes, as /usr/share/doc/haobox/guides/install.md describes"
 
 // versions is the part of a Replica that is about versions and checksums.
 type versions struct {

@@ -217,7 +217,8 @@ func (s *survey) checkByteOrder() error {
 		cameFirst := r.State != Starting || r.Node < own.Node // Of two starting nodes, the lower name goes on.
 		if mismatch && cameFirst {
 			return fmt.Errorf("node %s has a different byte order from this one, "+
-				"and corosync cannot mix them in one cluster; see docs/explanation/mixed.md for what works", r.Node)
+				"and corosync cannot mix them in one cluster; "+
+				"see /usr/share/doc/haobox/reference/limits.md for what works", r.Node)
 		}
 	}
 	return nil

@@ -353,7 +353,7 @@ func TestOpenAPI(t *testing.T) {
 		"openapi": "3.0.3",
 		"info": object{"title": "luci", "version": path.Base(webapi.Prefix), "license": object{"name": "Apache-2.0"},
 			"description": fmt.Sprint("The API of haobox's console. x-permission is what the token's user needs. ",
-				"Later releases may add fields and values. docs/how-to/operate/api.md has the rest.")},
+				"Later releases may add fields and values. /usr/share/doc/haobox/guides/luci.md has the rest.")},
 		"servers":  []any{object{"url": webapi.Prefix}},
 		"security": []any{object{"token": []any{}}},
 		"paths":    paths,

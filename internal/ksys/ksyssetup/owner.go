@@ -8,6 +8,7 @@ package ksyssetup
 
 import (
 	"fmt"
+	"runtime"
 	"slices"
 	"strings"
 
@@ -42,7 +43,7 @@ func (s *sequence) checkDomains(node, cluster string, prefix ...string) int {
 	for _, d := range ksys.ParseDomains(ran.Stdout) {
 		if d.Name != cluster {
 			s.printStderr(fmt.Sprintf("%s is in the peer domain %s, which phaksyssetup did not create and will not "+
-				"change; if it belongs to a KSYS without PowerHA, see docs/how-to/services/ksys.md", node, d.Name))
+				"change; if it belongs to a KSYS without PowerHA, see %s", node, d.Name, guide()))
 			return ExitExisting
 		}
 	}
@@ -117,4 +118,12 @@ func (s *sequence) checkOurs() int {
 		return ExitExisting
 	}
 	return s.checkDomains(s.o.LocalNode, name)
+}
+
+// guide returns where the package has installed the guide for KSYS.
+func guide() string {
+	if runtime.GOOS == "aix" {
+		return "/opt/haobox/doc/guides/ksys.md"
+	}
+	return "/usr/share/doc/haobox/guides/ksys.md"
 }

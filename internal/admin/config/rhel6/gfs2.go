@@ -10,7 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-const gfs2Page = "/usr/share/doc/haobox/gfs2.md"
+const gfs2Page = "/usr/share/doc/haobox/guides/storage.md"
 
 // gfs2 adds a row to the migration's report for each GFS2 file system, because RHEL 10 has no GFS2. With
 // --without-gfs2, it replaces the file system with XFS on a volume group that moves with its service.

@@ -59,7 +59,7 @@ func checkDRBD(files platform.FS) error {
 		}
 		if needsPacemaker {
 			return fmt.Errorf("the fence-peer handler in %s needs Pacemaker: replace it on all nodes, "+
-				`and run "drbdadm adjust all"; see docs/how-to/services/ocf-roles.md`, name)
+				`and run "drbdadm adjust all"; see /usr/share/doc/haobox/guides/recipes.md`, name)
 		}
 	}
 	return nil

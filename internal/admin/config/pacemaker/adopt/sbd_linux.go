@@ -35,7 +35,7 @@ func (r *run) checkSBD(ctx context.Context, conf *config.Config) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("a poison pill might not reset this node: %w; fix that node by node "+
-			"(docs/how-to/migrate/sbd.md)", err)
+			"(/usr/share/doc/haobox/guides/pacemaker.md)", err)
 	case fencedByPill && unit.File != "enabled":
 		return errors.New(`sbd would not start after a boot: run "systemctl enable sbd"`)
 	}

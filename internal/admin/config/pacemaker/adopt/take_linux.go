@@ -194,7 +194,7 @@ func (r *run) checkMachine(ctx context.Context, c *cib.CIB) error {
 	for _, u := range units[1:] {
 		if u.Up() {
 			return fmt.Errorf("%s is running, and needs Pacemaker: hand DLM over to the resource controld first, "+
-				"node by node; see docs/how-to/migrate/adopt.md", u.Name)
+				"node by node; see /usr/share/doc/haobox/guides/pacemaker.md", u.Name)
 		}
 	}
 	for _, p := range c.Primitives() {

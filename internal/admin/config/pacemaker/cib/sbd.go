@@ -5,7 +5,7 @@ import "slices"
 // WatchdogOnlySteps says how a cluster gets from sbd without a disk to fencing that works without Pacemaker.
 const WatchdogOnlySteps = `add a fence device with "pcs stonith create", and set stonith-watchdog-timeout to 0; ` +
 	`then, node by node: standby, "systemctl disable sbd" or give sbd a disk, restart the cluster there, unstandby ` +
-	`(docs/how-to/migrate/sbd.md)`
+	`(/usr/share/doc/haobox/guides/pacemaker.md)`
 
 // IsSBD reports whether a primitive is a fence device that writes poison pills to the disks of sbd.
 func (r *Resource) IsSBD() bool {

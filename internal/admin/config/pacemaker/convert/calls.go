@@ -20,12 +20,12 @@ type outsideCall struct{ typePrefix, warning string }
 // their PATH. The first match counts, so an entry without a warning is an exception to a later one.
 var outsideCalls = []outsideCall{
 	{"drbd", `DRBD's handlers crm-fence-peer and crm-unfence-peer need Pacemaker: if "drbdadm dump" shows them, ` +
-		"replace them; see docs/how-to/services/ocf-roles.md"},
+		"replace them; see /usr/share/doc/haobox/guides/recipes.md"},
 	{"controld", "DLM asks fenced about a failed node, not Pacemaker: leave dlm.service and haobox-dlm disabled"},
 	{"SAPHanaTopology", ""},
 	{"SAPHanaFilesystem", ""},
 	{"SAPHana", "HANA's hooks call /usr/sbin/crm_attribute themselves: make that a link to haobox, " +
-		"or the agent does not learn that replication has broken; see docs/how-to/migrate/import.md"},
+		"or the agent does not learn that replication has broken; see /usr/share/doc/haobox/guides/pacemaker.md"},
 	{"db2hadr", "Db2 and db2cm change the CIB themselves, which needs Pacemaker"},
 	{"db2inst", "Db2 and db2cm change the CIB themselves, which needs Pacemaker"},
 	{"rdqm", "MQ's commands for RDQM change the CIB themselves, which needs Pacemaker"},

@@ -156,7 +156,8 @@ func (m *importer) rest() {
 		m.differs(e, `left out: manage access with "haobox security trust"`)
 	}
 	for _, e := range m.Configuration.Child("alerts").Elements() {
-		m.differs(e, "left out: programs of <alert> get other variables; see docs/how-to/operate/monitoring.md")
+		m.differs(e, "left out: programs of <alert> get other variables; "+
+			"see /usr/share/doc/haobox/guides/monitoring.md")
 	}
 	for _, v := range append(m.ResourceDefaults, m.OpDefaults...) {
 		m.overridden(v.Elem)

@@ -91,7 +91,7 @@ func (m *importer) fenceDevice(list *xmldoc.Element, r *cib.Resource) bool {
 	}
 	if r.Type == "fence_watchdog" {
 		m.differs(r.Elem, "left out: sbd's watchdog alone proves nothing without Pacemaker; "+
-			"see docs/how-to/migrate/sbd.md")
+			"see /usr/share/doc/haobox/guides/pacemaker.md")
 		return false
 	}
 	device := list.Add("fencedevice", "name", r.ID, "agent", config.UsualAgentName(r.Type))

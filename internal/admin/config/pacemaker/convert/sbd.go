@@ -32,7 +32,7 @@ func (m *importer) sbdDevice(device *xmldoc.Element, r *cib.Resource) {
 	device.Set("agent", config.AgentSBD)
 	m.differs(r.Elem, "sbd keeps running, but without Pacemaker it resets a node that loses most of its sbd disks, "+
 		"even one with quorum; "+
-		"see docs/how-to/migrate/sbd.md")
+		"see /usr/share/doc/haobox/guides/pacemaker.md")
 	for _, v := range r.Params.Effective() {
 		option, fixed := sbdOptions[v.Name]
 		switch {
@@ -52,7 +52,7 @@ func (m *importer) sbdDevice(device *xmldoc.Element, r *cib.Resource) {
 func (m *importer) reportHaveWatchdog(v cib.Value) {
 	if m.WatchdogOnly() { // sbd is running, but no fence device uses a disk of it.
 		m.differs(v.Elem, "sbd without a disk needs Pacemaker, and must be switched off: "+
-			"see docs/how-to/migrate/sbd.md")
+			"see /usr/share/doc/haobox/guides/pacemaker.md")
 	} else {
 		m.kept(v.Elem)
 	}
