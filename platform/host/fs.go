@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/google/renameio/v2"
@@ -17,18 +18,30 @@ type rooted struct {
 	root string
 	// run, if not empty, stands for /run and /var/run.
 	run string
+	// cluster, if not empty, is the root of clusterFolders while root is empty.
+	cluster string
+}
+
+// clusterFolders have the configuration, the state, the sockets and the logs of a node.
+var clusterFolders = []string{
+	"/etc/cluster", "/etc/corosync", "/etc/haobox", "/run/cluster", "/run/haobox", "/var/run/cluster",
+	"/var/lib/corosync", "/var/lib/haobox", "/var/lib/luci", "/var/lib/ricci", "/var/log/cluster",
 }
 
 // NewFS returns the real file system below root; "" means /.
-func NewFS(root string) platform.FS { return NewRunFS(root, "") }
+func NewFS(root string) platform.FS { return newRooted(root) }
 
-// NewRunFS returns the real file system below root, with the folder run in the place of /run and /var/run. That lets
-// several nodes on one machine share everything else. If run is "", those two are below root like any other path.
-func NewRunFS(root, run string) platform.FS {
+func newRooted(root string) rooted {
 	if root == "/" {
-		root = ""
+		return rooted{}
 	}
-	return rooted{root, run}
+	return rooted{root: root}
+}
+
+// isClusterFile reports whether a name is one of clusterFolders, or below one.
+func isClusterFile(name string) bool {
+	name = filepath.Clean(name) + "/"
+	return slices.ContainsFunc(clusterFolders, func(dir string) bool { return strings.HasPrefix(name, dir+"/") })
 }
 
 // belowRun returns the rest of a name that begins with /run or /var/run.
@@ -53,10 +66,13 @@ func (r rooted) Path(name string) string {
 			return filepath.Join(r.run, rest)
 		}
 	}
-	if r.root == "" {
-		return name
+	switch {
+	case r.root != "":
+		return filepath.Join(r.root, filepath.Clean("/"+name))
+	case r.cluster != "" && isClusterFile(name):
+		return filepath.Join(r.cluster, filepath.Clean(name))
 	}
-	return filepath.Join(r.root, filepath.Clean("/"+name))
+	return name
 }
 
 func (r rooted) Open(name string) (platform.File, error) { return r.OpenFile(name, os.O_RDONLY, 0) }

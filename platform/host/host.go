@@ -17,6 +17,10 @@ const RootVariable = "HAOBOX_ROOT"
 // RunVariable names a folder that takes the place of /run and /var/run, whatever RootVariable says.
 const RunVariable = "HAOBOX_RUN"
 
+// ClusterVariable is RootVariable for the cluster's own folders alone, such as /etc/cluster and /run/haobox. Tests set
+// it, because they use the rest of the machine. The other two variables take precedence.
+const ClusterVariable = "HAOBOX_CLUSTER_ROOT"
+
 // Settle makes this process independent of its caller's umask and PATH. Call it first.
 func Settle() {
 	proc.SetUmask()
@@ -30,6 +34,8 @@ func Settle() {
 func Env() platform.Env {
 	// Go ends a process that writes to a broken pipe on descriptor 1 or 2. With a duplicate, the write only fails.
 	stderr := reopenStream(os.Stderr, 2)
+	files := newRooted(os.Getenv(RootVariable))
+	files.run, files.cluster = os.Getenv(RunVariable), os.Getenv(ClusterVariable)
 	return platform.Env{
 		Stdin:    os.Stdin,
 		Stdout:   reopenStream(os.Stdout, 1),
@@ -39,7 +45,7 @@ func Env() platform.Env {
 		Hostname: os.Hostname,
 		Clock:    platform.SystemClock{},
 		Runner:   proc.Runner{},
-		FS:       NewRunFS(os.Getenv(RootVariable), os.Getenv(RunVariable)),
+		FS:       files,
 		Log:      slog.New(syslog.NewHandler(stderr, os.Getenv(RootVariable))),
 	}
 }

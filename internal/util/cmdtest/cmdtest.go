@@ -20,6 +20,7 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -38,6 +39,8 @@ func Main(m *testing.M, names []string, run func() int) {
 // Scripts runs every testscript of the folder dir (*.txtar) as a subtest, with
 // the commands of Main in PATH and the repository's folder packaging as $PACKAGING. dir is the repository's top-level
 // folder testdata, or one in it. update rewrites the expected files of "cmp" with what the commands have printed.
+//
+// Each script has cluster files of its own, so it neither sees nor changes those of the machine.
 //
 // Beside the standard conditions there are [guest], true in a virtual machine of
 // tools/vm; [file:PATH], true if that exists; and [kernel:NAME], true if the kernel
@@ -87,6 +90,7 @@ func scriptParams(t *testing.T, dir string, update bool) testscript.Params {
 		Condition:          condition,
 		Cmds:               map[string]func(*testscript.TestScript, bool, []string){"status": status},
 		Setup: func(e *testscript.Env) error {
+			e.Setenv(host.ClusterVariable, e.WorkDir+".cluster")
 			e.Setenv("PACKAGING", packaging)
 			e.Setenv("LC_ALL", "C.UTF-8")
 			e.Setenv("TZ", "UTC")

@@ -39,7 +39,7 @@ const (
 // Ask makes one attempt at the URL of a check, over a new connection. A Timeout of 0 means the default. The outcome is
 // Unknown if ctx is canceled.
 func Ask(ctx context.Context, h resource.HealthCheck) healthcheck.Result {
-	roots, err := new(caFiles).load(host.NewRunFS("", ""), h.CA)
+	roots, err := new(caFiles).load(host.NewFS(""), h.CA)
 	if err != nil {
 		return unusable(err)
 	}
