@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 )
 
 // serviceConf is the cluster.conf before the service is added. It has the port of the simulated z/VM filled in.
@@ -209,7 +210,8 @@ func (r *tour) typeOn(ctx context.Context, m *member, line string) error {
 
 // typeHere types command lines on the machine that has the simulators.
 func (r *tour) typeHere(ctx context.Context, lines ...string) error {
-	env := append(commonEnviron(r.dir, r.inNamespaces), r.searchPath(), "SMAPID_CONTROL="+r.dir+zvmSocket)
+	env := append(commonEnviron(r.dir, r.inNamespaces), r.searchPath(), "SMAPID_CONTROL="+r.dir+zvmSocket,
+		host.ClusterVariable+"="+r.dir) // The fence agent must not use the defaults and the records of a real one.
 	for _, line := range lines {
 		if err := r.typeLine(ctx, "$ ", line, env); err != nil {
 			return err
