@@ -112,12 +112,15 @@ func (r *rig) expect(got, pattern string) {
 
 func TestPower(t *testing.T) {
 	t.Parallel()
-	const both, off = "LP1 web", "action=off;plug=C/LP1"
+	const both, off, stop = "LP1 web", "action=off;plug=C/LP1", "action=off;plug=D/web (1)"
 	for _, tc := range []struct{ name, before, options, want, loaded string }{
 		{"status on", "", "action=status;plug=C/LP1", "0 Status: ON\n$", both},
 		{"status off", "", "action=status;plug=D/db", "2 Status: OFF\n$", both},
 		{"exceptions is on", "status C/LP1 exceptions", "action=status;plug=C/LP1", "0 Status: ON", both},
 		{"degraded is on", "status D/db degraded", "action=status;plug=D/db", "0 Status: ON", both},
+		{"acceptable is on", "status C/LP1 acceptable", "action=status;plug=C/LP1", "0 Status: ON", both},
+		{"a reservation error is off", "status D/db reservation-error", "action=off;plug=D/db", "0 .*Already OFF", both},
+		{"no communication", "status D/db communications-not-active", "action=off;plug=D/db", "1 .*neither on", both},
 		{"not operating is on", "pause C/LP1", "action=status;plug=C/LP1", "0 Status: ON", both},
 		{"the other mode's off", "status C/LP1 stopped", off, "1 .*neither on nor off", both},
 		{"status check", "status D/db status-check", "action=status;plug=D/db", "1 .*neither on nor off", both},
@@ -130,6 +133,11 @@ func TestPower(t *testing.T) {
 		{"off already", "", "action=off;plug=C/LP2", "0 Success: Already OFF\n$", both},
 		{"off with DPM", "", "action=off;plug=D/web (1)", "0 Success: Powered OFF", "LP1"},
 		{"off of a paused LPAR", "pause C/LP1", off, "0 Success: Powered OFF", "web"},
+		{"a stop ends in terminated", "fault terminated", stop, "0 Success: Powered OFF", "LP1"},
+		{"so does the second", "fault terminated;fault terminated", stop, "0 Success: Powered OFF", "LP1"},
+		{"so do all", strings.Repeat("fault terminated;", maxTurns), stop, `1 .*power OFF.*"terminated"`, "LP1"},
+		{"a stop without the job", "fault terminated", stop + ";operation_timeout=0", "0 Success", "LP1"},
+		{"it keeps stopping", "status D/db stopping", "action=off;plug=D/db", `1 .*wait: gave up.*"stopping"`, both},
 		{"off of two", "", "action=off;plug=C/LP1,D/web (1)", "0 Success: Powered OFF", ""},
 		{"off without the job", "", off + ";operation_timeout=0", "0 Success: Powered OFF", "web"},
 		{"busy", "fault busy;fault busy", off, "0 Success: Powered OFF", "web"},
@@ -143,6 +151,10 @@ func TestPower(t *testing.T) {
 		{"on", "", "action=on;plug=C/LP2", "0 Success: Powered ON\n$", "LP1 LP2 web"},
 		{"on already", "", "action=on;plug=C/LP1", "0 Success: Already ON", both},
 		{"on with DPM", "", "action=on;plug=D/db", "0 Success: Powered ON", "LP1 web db"},
+		{"on after a reservation error", "status D/db reservation-error", "action=on;plug=D/db", "0 Success: Powered ON",
+			"LP1 web db"},
+		{"on of a paused partition", "start D/db;pause D/db", "action=on;plug=D/db;retry_on=0", "0 Success: Powered ON",
+			"LP1 web db"},
 		{"on by the profile", "", "action=on;plug=C/AUTO;load_on_activate=", "0 Success", "LP1 AUT web"},
 		{"the profile does not load", "", "action=on;plug=C/LP2;load_on_activate=;power_timeout=30;retry_on=0",
 			"1 .*waiting to power ON", both},
@@ -189,6 +201,8 @@ func TestHost_OnlyReads(t *testing.T) {
 		{"", "plug=C/LP1;action=status", "0 Status: ON"},
 		{"pause C/LP1", "plug=C/LP1", `1 .*"not-operating", which is not off.*deactivate`},
 		{"status D/db stopping", "plug=D/db", "1 "},
+		{"status D/db terminated", "plug=D/db", "1 .*which is not off"},
+		{"status D/db reservation-error", "plug=D/db", "0 Success: Already OFF"},
 		{"status C not-communicating", "plug=C/LP2", "1 .*cannot see"},
 	} {
 		r := newRig(t, nil)
@@ -197,6 +211,20 @@ func TestHost_OnlyReads(t *testing.T) {
 		if n := r.hmc.Status().Operations; n != 0 {
 			t.Errorf("safety rule: %s has sent %d operations", tc.options, n)
 		}
+	}
+}
+
+// TestOn_SystemDoesNotBoot: a partition that pauses after each start is not stopped and started without end.
+func TestOn_SystemDoesNotBoot(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, func(h *hmcsim.HMC, req *http.Request) {
+		if req.Method == "DELETE" && strings.HasPrefix(req.URL.Path, "/api/jobs/") {
+			_ = h.Do(req.Context(), hmcsim.Command{Do: "pause", Target: "D/db"}) // It fails after a stop.
+		}
+	})
+	r.expect(r.run(Power, "action=on;plug=D/db;retry_on=0"), `1 .*power ON.*start: gave up.*"paused"`)
+	if n := r.hmc.Status().Operations; n != 1 {
+		t.Errorf("the agent has sent %d operations, want 1", n)
 	}
 }
 

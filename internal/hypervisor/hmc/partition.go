@@ -73,19 +73,31 @@ func (s state) String() string {
 	return "on"
 }
 
-// state returns what the status means for fencing. Only one value in each mode means off. A status that is not
-// listed is unknown.
+// The statuses of a partition in each mode. Source: the tables of IBM's Ansible modules for the HMC. DPM also has
+// "communications-not-active" and "status-check", which say nothing about the partition.
+var (
+	classicStates = map[string]state{
+		"not-activated": off,
+		"not-operating": halted,
+		"operating":     running, "acceptable": running, "exceptions": running,
+	}
+	dpmStates = map[string]state{
+		"stopped": off, "reservation-error": off, // The machine lacks some of what is reserved for the next start.
+		"paused": halted, "terminated": halted,
+		"active": running, "degraded": running,
+		"starting": changing, "stopping": changing,
+	}
+)
+
+// state returns what the status means for fencing. A status that is not listed is unknown.
 func (p partition) state() state {
-	states := map[string]state{"not-activated": off, "operating": running, "exceptions": running,
-		"not-operating": halted}
-	if p.cpc.DPM {
-		states = map[string]state{"stopped": off, "active": running, "degraded": running, "paused": halted,
-			"terminated": halted, "starting": changing, "stopping": changing}
-	}
-	if !p.cpc.reachable() {
+	switch {
+	case !p.cpc.reachable():
 		return unknown
+	case p.cpc.DPM:
+		return dpmStates[p.Status]
 	}
-	return states[p.Status]
+	return classicStates[p.Status]
 }
 
 // find returns a partition whose state is known.

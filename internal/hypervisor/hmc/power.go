@@ -8,10 +8,10 @@
 package hmc
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/fencing/agentproto"
@@ -25,6 +25,8 @@ const (
 	// lagLimit is how long the status may lag behind an operation that has failed or got no answer. It is twice the
 	// 5 s that zhmcclient reports.
 	lagLimit = 10 * time.Second
+	// maxTurns bounds the operations and waits that switch a partition once. Source: IBM's Ansible modules.
+	maxTurns = 10
 )
 
 // errLate means that a wait has reached its limit.
@@ -70,11 +72,7 @@ func (s *session) switchOff(ctx context.Context, name plug) (changed bool, err e
 	if err != nil || p.state() == off {
 		return false, err
 	}
-	stop := operation{name: "deactivate", from: []state{running, halted}, to: []state{off}}
-	if p.cpc.DPM {
-		stop.name = "stop"
-	}
-	_, err = s.change(ctx, p, stop)
+	err = s.reach(ctx, p, off)
 	if errors.Is(err, errLate) {
 		err = failure{agentproto.WaitingOff, err}
 	}
@@ -95,7 +93,7 @@ func (s *session) switchOn(ctx context.Context, name plug) (changed bool, err er
 		if err != nil {
 			return changed, err
 		}
-		changed, err = true, s.start(ctx, p)
+		changed, err = true, s.reach(ctx, p, running)
 		if errors.Is(err, errLate) {
 			err = failure{agentproto.WaitingOn, err}
 		}
@@ -106,49 +104,72 @@ func (s *session) switchOn(ctx context.Context, name plug) (changed bool, err er
 	}
 }
 
-// start makes one attempt to get a partition running. With DPM, that is one operation. In classic mode, a partition
-// that is off is first activated, which leaves it halted unless its profile loads the operating system
-// (load_on_activate). A halted partition is then loaded.
-func (s *session) start(ctx context.Context, p partition) (err error) {
-	boot := operation{name: "load", from: []state{halted}, to: []state{running},
-		detach: s.action == agentproto.Reboot && s.values.Bool("skip_wait_on")}
-	switch {
-	case p.cpc.DPM && p.state() == halted:
-		return fmt.Errorf("%s, and only a stopped partition can be started; use the reboot action", p)
-	case p.cpc.DPM:
-		boot.name, boot.from = "start", []state{off}
-	case p.state() == off && s.values.Bool("load_on_activate"):
-		boot.name, boot.from = "activate", []state{off}
-	case p.state() == off:
-		p, err = s.change(ctx, p, operation{name: "activate", from: []state{off}, to: []state{halted, running}})
-		if err != nil {
+// reach takes a partition to the state off or running. In each turn, its status decides the next operation. One is not
+// always enough: a stop may end in "terminated", which needs another.
+func (s *session) reach(ctx context.Context, p partition, goal state) (err error) {
+	for range maxTurns {
+		op := s.nextOperation(p, goal)
+		p, err = s.change(ctx, p, op)
+		switch {
+		case err != nil, op.detach, p.state() == goal:
 			return err
+		case op.boots: // A further turn would stop and start it again and again.
+			return fmt.Errorf("%s: %w, because %s", op.name, errLate, p)
 		}
 	}
-	_, err = s.change(ctx, p, boot)
-	return err
+	return fmt.Errorf("%w after %d turns, and %s", errLate, maxTurns, p)
 }
 
 // operation is a change of a partition's state.
 type operation struct {
-	// name is the last part of its path.
+	// name is the last part of its path. It is "" if somebody else's operation is under way, and only has to end.
 	name string
-	// from has the states in which it is sent, and to has those in which it is done.
-	from, to []state
+	// stops says that it switches the partition off, and boots that it starts the operating system.
+	stops, boots bool
 	// detach says that it is done as soon as the HMC has accepted it.
 	detach bool
 }
 
-// change sends an operation when the state allows it, and polls the partition until its status shows the result. The
+// nextOperation returns what brings a partition closer to a state that it does not have.
+func (s *session) nextOperation(p partition, goal state) operation {
+	boot := func(name string) operation {
+		return operation{name: name, boots: true, detach: s.action == agentproto.Reboot && s.values.Bool("skip_wait_on")}
+	}
+	switch {
+	case p.state() == changing:
+		return operation{}
+	case p.cpc.DPM && p.state() == off:
+		return boot("start")
+	case p.cpc.DPM: // Only a partition that is off can be started.
+		return operation{name: "stop", stops: true}
+	case goal == off:
+		return operation{name: "deactivate", stops: true}
+	case p.state() == halted:
+		return boot("load")
+	case s.values.Bool("load_on_activate"):
+		return boot("activate")
+	}
+	return operation{name: "activate"}
+}
+
+// hasEnded reports whether a partition that was as before shows the end of the operation.
+func (op operation) hasEnded(before, p partition) bool {
+	if op.boots && !p.cpc.DPM { // An LPAR is "not-operating" until its system is loaded.
+		return p.state() == running
+	}
+	return p.state() != changing && p.Status != before.Status
+}
+
+// change sends an operation, and polls the partition until its status shows that this has ended, in whatever way. The
 // result of the job proves nothing: a job can succeed before the status changes, and fail because somebody else was
 // faster. After an attempt has failed:
 //
 //   - If the password or the permission was refused, change returns at once.
 //   - If the HMC was busy, change sends the operation again after the next poll.
 //   - Otherwise it polls for lagLimit, because the attempt may have worked. Then it sends the operation again if the
-//     HMC had not answered, and gives up if the HMC had reported an error.
+//     HMC had not answered or had seen another status, and gives up if the HMC had reported an error.
 func (s *session) change(ctx context.Context, p partition, op operation) (partition, error) {
-	name, limit := p.plug(), s.limit("power_timeout")
+	before, limit := p, s.limit("power_timeout")
 	if agentproto.Unlimited(s.env, s.values) {
 		limit = unlimited
 	}
@@ -160,16 +181,17 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 		pollUntil time.Time // Until then, the status may still show that the last attempt has worked.
 	)
 	deadline := clock.Now().Add(limit)
-	for pause := s.pauses(); !slices.Contains(op.to, p.state()); {
-		due := !accepted && !clock.Now().Before(pollUntil)
-		hopeless := failed != nil && !mayRepeat(failed)
+	for pause := s.pauses(); !op.hasEnded(before, p); {
+		due := !clock.Now().Before(pollUntil) && p.state() != changing
 		switch {
 		case !clock.Now().Before(deadline):
 			return p, op.lateError(p, limit, failed)
-		case due && hopeless:
+		case due && accepted && op.name == "stop":
+			return p, nil // It has ended in the status in which it began, as it may with "terminated".
+		case due && failed != nil && !mayRepeat(failed):
 			return p, failed
-		case due && slices.Contains(op.from, p.state()):
-			if slices.Contains(op.to, off) {
+		case due && !accepted && p.Status == before.Status:
+			if op.stops {
 				// fenced confirms that the node still has to be fenced. That wait does not count toward the limit.
 				asked := clock.Now()
 				if fault := agentproto.AwaitPermit(ctx, s.env); fault != nil {
@@ -196,7 +218,7 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 		}
 		err := pause(ctx)
 		if err == nil {
-			p, err = s.find(ctx, name)
+			p, err = s.find(ctx, before.plug())
 		}
 		if err != nil {
 			return p, err
@@ -211,12 +233,13 @@ func (op operation) lateError(p partition, limit time.Duration, failed error) er
 	if failed != nil {
 		return fmt.Errorf("%w after %v, and %s: %w", errLate, phrase.Duration(limit), p, failed)
 	}
-	return fmt.Errorf("%s: %w after %v, and %s; see power_timeout", op.name, errLate, phrase.Duration(limit), p)
+	return fmt.Errorf("%s: %w after %v, and %s; see power_timeout",
+		cmp.Or(op.name, "wait"), errLate, phrase.Duration(limit), p)
 }
 
 // mayRepeat reports whether an operation is sent again after it has failed in this way.
 func mayRepeat(err error) bool {
-	return codeOf(err) == codeBusy || isSilence(err)
+	return codeOf(err) == codeBusy || codeOf(err) == codeWrongState || isSilence(err)
 }
 
 // isFinal reports whether it is useless to watch the status after this failure of an operation.
@@ -245,7 +268,7 @@ func (s *session) operate(ctx context.Context, p partition, op operation) error 
 	// the ledger, which delays the next "on". An "off" that was accepted needs no such entry, because the HMC refuses
 	// other operations until its job ends.
 	endRequest := func(staysOpen bool) {}
-	if slices.Contains(op.to, off) {
+	if op.stops {
 		endRequest = s.ledger.Begin(agentproto.Off, p.plug().String(), s.limit("read_timeout"))
 	}
 	err := s.call(ctx, "POST", p.URI+"/operations/"+op.name, body, &answer)

@@ -55,6 +55,7 @@ var (
 	codeNoPermission = code{http.StatusForbidden, 1}
 	codeNoSession    = code{http.StatusForbidden, 4}
 	codeBadSession   = code{http.StatusForbidden, 5}
+	codeWrongState   = code{http.StatusConflict, 1}
 	codeBusy         = code{http.StatusConflict, 2}
 )
 

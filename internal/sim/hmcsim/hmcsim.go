@@ -306,6 +306,7 @@ func (h *HMC) finish(ctx context.Context, l *lpar) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if err == nil {
+		next.activated = next.activated || l.task == "stop" && h.happens(faultTerminated)
 		l.activated, l.loaded, l.paused, l.forced = next.activated, next.loaded, next.paused, ""
 	}
 	h.release(l)

@@ -20,11 +20,12 @@ const (
 	faultJobFails   = "job-fails"   // A job does nothing, and ends with 500.263.
 	faultJobLies    = "job-lies"    // A job does nothing, and reports success.
 	faultLostAnswer = "lost-answer" // An operation is done, but its request gets no answer.
+	faultTerminated = "terminated"  // A stop ends the system, but the partition keeps its resources.
 )
 
 // Faults returns the names of the faults.
 func Faults() []string {
-	return []string{faultBusy, faultExpire, faultJobFails, faultJobLies, faultLostAnswer}
+	return []string{faultBusy, faultExpire, faultJobFails, faultJobLies, faultLostAnswer, faultTerminated}
 }
 
 // happens reports whether a fault is due, and uses it up. It is called with mu held.
