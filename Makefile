@@ -114,7 +114,7 @@ release: ## all that a release has, with SBOMs, BUILDINFO and SHA256SUMS, in dis
 	$(call SIGN,dist/release/SHA256SUMS)
 
 repo: ## a repository for apt, dnf and zypper in dist/repo, signed with gpg's KEY, to be served at URL
-	@[ -n '$(KEY)' ] || { echo 'usage: make repo KEY=you@example.com [URL=https://example.com/haobox]; see docs/how-to/install/install.md' >&2; exit 2; }
+	@[ -n '$(KEY)' ] || { echo 'usage: make repo KEY=you@example.com [URL=https://example.com/haobox]; see docs/guides/install.md' >&2; exit 2; }
 	$(MAKE) packages
 	tools/repo '$(KEY)' '$(or $(URL),file://$(CURDIR)/dist/repo)' dist/packages dist/repo
 
@@ -316,10 +316,10 @@ test-api-client: ## a stage of nightly: generate a client from conf/openapi.json
 	go -C tools generate ./apiclient && go -C tools test -count=1 -tags apiclient ./apiclient; \
 		status=$$?; rm -f tools/apiclient/generated_test.go; exit $$status
 
-test-ocf: build ## as root: runs Debian's OCF agents, and writes docs/reference/ocf-agents.md; takes minutes
-	tools/try-ocf -w docs/reference/ocf-agents.md bin/haobox
+test-ocf: build ## as root: runs Debian's OCF agents, and prints a line for each; takes minutes
+	tools/try-ocf bin/haobox
 
-test-gfs2: tools ## as root: docs/how-to/services/gfs2.md on one s390x guest with systemd; takes minutes
+test-gfs2: tools ## as root: docs/guides/storage.md on one s390x guest with systemd; takes minutes
 	$(MAKE) dist DIST=linux/s390x
 	tools/try-gfs2 dist/haobox-linux-s390x
 
@@ -332,7 +332,7 @@ lab: ## as root: boot clusters of real machines and let some things happen to th
 	@go build -C tools -o $(CURDIR)/bin/tools/ ./labtool ./vm
 	SMAPID_INSTANT=1 tools/lab/run -2 -j 2 $(LAB)
 
-lab-recipes: ## as root: the recipes of docs/how-to/services/applications.md, with Debian's packages and their clients
+lab-recipes: ## as root: the recipes of docs/guides/recipes.md, with Debian's packages and their clients
 	LAB_SUITE=trixie tools/lab/lab base
 	$(MAKE) lab LAB='$(notdir $(wildcard tools/lab/cases/recipe-*))'
 

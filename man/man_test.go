@@ -171,7 +171,7 @@ const differencesHead = `# Differences from the originals
 
 The applets keep the names, options, exit statuses and output of the programs that they replace. This page lists where
 they differ on purpose. See also [all manual pages](../docs/reference/commands.md), and
-[what haobox leaves out](../docs/reference/not-included.md).
+[what haobox leaves out](../docs/reference/limits.md).
 
 <!-- "make man" copies this from the sections DIFFERENCES FROM THE ORIGINAL. Edit those. -->
 `

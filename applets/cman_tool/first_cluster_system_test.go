@@ -11,11 +11,11 @@ import (
 	"github.com/haobox/haobox/platform/corosync/corotest"
 )
 
-// TestFirstCluster follows the section "By hand" of docs/how-to/migrate/rhel6.md to the letter,
+// TestFirstCluster follows the section "By hand" of docs/guides/rhel6.md to the letter,
 // on two nodes in namespaces.
 func TestFirstCluster(t *testing.T) {
 	corotest.Need(t)
-	text, err := os.ReadFile("../../docs/how-to/migrate/rhel6.md")
+	text, err := os.ReadFile("../../docs/guides/rhel6.md")
 	if err != nil {
 		t.Fatal(err)
 	}

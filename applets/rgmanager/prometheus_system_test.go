@@ -16,7 +16,7 @@ import (
 	"github.com/haobox/haobox/platform/testskip"
 )
 
-// TestPrometheus_Scrape: the real server, set up as docs/how-to/operate/monitoring.md says, scrapes a real rgmanager.
+// TestPrometheus_Scrape: the real server, set up as docs/guides/monitoring.md says, scrapes a real rgmanager.
 // When that dies, it still knows the cluster.
 func TestPrometheus_Scrape(t *testing.T) {
 	t.Parallel()
@@ -36,7 +36,7 @@ func TestPrometheus_Scrape(t *testing.T) {
 		})
 		return found
 	}
-	guide := sh(t, "cat ../../docs/how-to/operate/monitoring.md")
+	guide := sh(t, "cat ../../docs/guides/monitoring.md")
 	config := regexp.MustCompile(`(?m)^    rule_files:(.+\n)+`).FindString(guide)
 	node := address(m.root+"/stderr", "metrics: http://")
 	config = strings.NewReplacer(`"192.0.2.11:9611", "192.0.2.12:9611"`, `"`+node+`"`, "15s", "1s").Replace(config)

@@ -36,7 +36,7 @@ type Alert struct {
 	Timeout time.Duration
 }
 
-// EventKind is a kind of event that alerts report. docs/how-to/operate/monitoring.md explains each.
+// EventKind is a kind of event that alerts report. docs/guides/monitoring.md explains each.
 type EventKind string
 
 // The kinds of events.

@@ -196,7 +196,7 @@ func flap(times int, longest time.Duration) func(*siteStory, *host) {
 	}
 }
 
-// promiseWithoutArbiter returns the promise for arbiterLoss. It is what docs/how-to/fencing/two-data-centres.md says:
+// promiseWithoutArbiter returns the promise for arbiterLoss. It is what docs/guides/quorum.md says:
 // a complete cluster does not need its third place.
 func (s *siteStory) promiseWithoutArbiter() whatif.Answer {
 	a := whatif.Answer{Event: whatif.Event{Kind: arbiterLoss}, Subject: "the third place"}

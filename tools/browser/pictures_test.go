@@ -25,7 +25,7 @@ var update = flag.Bool("update", false, "write the pictures of TestPictures to d
 
 const imageFolder = "../../docs/images"
 
-// TestPictures makes the pictures of luci that the README and the guide show, and fails if docs/images has others.
+// TestPictures makes the pictures of luci that its guide shows, and fails if docs/images has others.
 // They go to the folder for screenshots. This command replaces those in docs/images:
 //
 //	tools/browser/run -run TestPictures -update

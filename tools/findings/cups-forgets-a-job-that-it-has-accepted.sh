@@ -7,7 +7,7 @@
 #   default: accepted office-1; spool d00001-001; after the takeover 0 jobs, and the next is office-1
 #   DirtyCleanInterval 0: accepted office-1; spool c00001 d00001-001; after the takeover 1 jobs, and the next is office-2
 #
-# So the recipe in docs/how-to/services/applications.md sets DirtyCleanInterval=0 and SyncOnClose.
+# So the recipe in docs/guides/recipes.md sets DirtyCleanInterval=0 and SyncOnClose.
 # Run it as root on Debian 12. It needs util-linux, and the libraries of D-Bus, GnuTLS and Kerberos.
 set -euo pipefail
 

@@ -7,7 +7,7 @@
 #   ours:
 #   theirs ours: ?M5??????   /bin/agent
 #
-# So tools/lab/managers.sh verifies one package at a time, and docs/how-to/install/install.md says so.
+# So tools/lab/managers.sh verifies one package at a time, and docs/guides/install.md says so.
 # Run it as root on Debian 12. It installs only into a temporary folder.
 set -euo pipefail
 dir=$(mktemp -d)

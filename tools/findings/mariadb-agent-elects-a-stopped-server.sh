@@ -8,7 +8,7 @@
 #   n1 is stopped (monitor 7), n2 runs (monitor 0)
 #   promotion scores: n1
 #
-# So docs/how-to/services/ocf-roles.md has a switchover by hand for this agent.
+# So docs/guides/recipes.md has a switchover by hand for this agent.
 # Run it as root on Debian 12. It needs util-linux. Pacemaker's commands are stand-ins that keep attributes in files.
 set -euo pipefail
 

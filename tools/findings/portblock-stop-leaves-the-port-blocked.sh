@@ -6,7 +6,7 @@
 #   start 0, stop 0, monitor 7
 #   -A INPUT -d 127.0.0.1/32 -p tcp -m multiport --dports 81 -j DROP
 #
-# So docs/reference/ocf-agents.md lets a client check each stop.
+# So docs/guides/recipes.md lets a client check each stop.
 # Run it as root on Debian 12. It needs util-linux.
 set -euo pipefail
 

@@ -7,7 +7,7 @@
 #   with catalina_pid: start 0, monitor 0, stop 0, no page
 #   without: start 0, monitor 7, stop 0, hello
 #
-# So docs/reference/ocf-agents.md says to set it.
+# So docs/guides/recipes.md says to set it.
 # Run it as root on Debian 12. It needs util-linux, iproute2, procps, wget and default-jre-headless.
 set -euo pipefail
 

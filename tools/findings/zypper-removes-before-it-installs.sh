@@ -6,7 +6,7 @@
 #   before theirs is installed, the agent is missing
 #   before ours is installed, the agent is missing
 #
-# So docs/how-to/install/install.md says to change one node at a time.
+# So docs/guides/install.md says to change one node at a time.
 # Run it as root, with the packages rpm and zypper. It installs only into a temporary folder.
 set -euo pipefail
 dir=$(mktemp -d)

@@ -9,7 +9,7 @@ walled_machines() {
 	mark
 }
 
-# init and join are the first two commands of docs/tutorials/first-cluster.md.
+# init and join are the first two commands of docs/guides/first-cluster.md.
 init() {
 	must n1 'echo SECRET | haobox init web --zvm zvm --user CMANAGER --no-tls'
 	cat "$TMP/out.n1"

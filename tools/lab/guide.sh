@@ -3,6 +3,12 @@
 export LAB_NET=192.0.2
 NET=$LAB_NET
 
+# only_section GUIDE HEADING makes that section of a guide the page.
+only_section() {
+	PAGE=$TMP/section.md
+	sed -n "/^## $2\$/,/^## /p" "$SOURCE/docs/guides/$1.md" | grep . >"$PAGE" || wrong "$1.md has no section \"$2\""
+}
+
 # block PATTERN prints the example whose first line begins so.
 block() { sed -n "/^    $1/,/^[^ ]/s/^    //p" "$PAGE"; }
 

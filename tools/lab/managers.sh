@@ -111,7 +111,7 @@ reinstall_theirs() {
 	if [ "$1" = n1 ]; then add n1 fence-agents; else must "$1" 'rm /usr/sbin/fence_{zvmip,ibmz}' && add "$1" fence-agents-all; fi
 }
 
-# take_names NODE and give_back NODE PACKAGE... have the commands of docs/how-to/install/install.md.
+# take_names NODE and give_back NODE PACKAGE... have the commands of docs/guides/install.md.
 take_names() {
 	by_manager "$1" 'apt-get -y install haobox-fence-agents' "$dnf install --best --allowerasing haobox-fence-agents" \
 		"$zypper install -- haobox-fence-agents -fence-agents-zvm -fence-agents-ibmz"

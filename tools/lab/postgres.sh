@@ -94,7 +94,7 @@ complete() {
 sql() { PGCONNECT_TIMEOUT=$((3 * slack)) timeout $((10 * slack)) "$LAB" client psql -XqAt -h "$NET.120" -U postgres -c "$1" 2>&1; }
 is_primary() { [ "$(sql "select pg_is_in_recovery()")" = f ]; }
 
-# as_laid_out adapts its input, which has commands of docs/how-to/services/postgres.md, to the lab's addresses, version and layout.
+# as_laid_out adapts its input, which has commands of docs/guides/postgres.md, to the lab's addresses, version and layout.
 as_laid_out() {
 	sed "s/10\.0\.0\./$NET./g; s|/var/lib/postgresql/15/main|$DATA|g; s|/var/lib/postgresql/15/|${DATA%/*}/|g" |
 		if is_debian; then cat; else
@@ -105,16 +105,16 @@ as_laid_out() {
 # install_postgres NODE VERSION installs or updates it, after offer_packages.
 install_postgres() { T=300 must "$1" "$(as_laid_out <<<"apt-get install -qq postgresql-$2")"; }
 
-# page_commands HEADING prints "NODE COMMAND" for each command in that section of docs/how-to/services/postgres.md.
+# page_commands HEADING prints "NODE COMMAND" for each command in that section of docs/guides/postgres.md.
 page_commands() {
-	awk -v heading="$1" '/^#+ / {on = substr($0, index($0, " ") + 1) == heading} on' "$SOURCE/docs/how-to/services/postgres.md" |
+	awk -v heading="$1" '/^#+ / {on = substr($0, index($0, " ") + 1) == heading} on' "$SOURCE/docs/guides/postgres.md" |
 		sed -nE 's/^    (n[0-9])# /\1 /p' | as_laid_out
 }
 
 # follow_page HEADING types these commands. Questions get a yes.
 follow_page() {
 	local node command
-	page_commands "$1" | grep . >"$TMP/page" || wrong "docs/how-to/services/postgres.md has no commands under \"$1\""
+	page_commands "$1" | grep . >"$TMP/page" || wrong "docs/guides/postgres.md has no commands under \"$1\""
 	while read -r -u 3 node command; do
 		say "$node# $command"
 		T=180 on "$node" bash -c "cd / && $command" <<<y || wrong "\"$command\" has failed"

@@ -1,10 +1,10 @@
 # shellcheck shell=bash
-# For the cases that type a recipe of docs/how-to/services/applications.md. Source it after case.sh, and call "recipe HEADING".
+# For the cases that type a recipe of docs/guides/recipes.md. Source it after case.sh, and call "recipe HEADING".
 # The cluster is n1 and n2, and the client is the machine n3.
 . "$SOURCE/tools/lab/guide.sh"
 . "$SOURCE/tools/lab/app.sh"
 . "$SOURCE/tools/lab/debian.sh"
-PAGE=${PAGE:-$SOURCE/docs/how-to/services/applications.md}
+PAGE=${PAGE:-$SOURCE/docs/guides/recipes.md}
 export LAB_DISK=512
 LAB_PLAIN+=" n3" # A client that ignores gratuitous ARP would follow no failover.
 holder=n1 written=hello

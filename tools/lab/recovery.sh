@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # shellcheck disable=SC2153 # case.sh sets LAB_DIR
-# For the cases that type docs/how-to/operate/disaster-recovery.md. Source it after case.sh and copies.sh.
+# For the cases that type docs/guides/recovery.md. Source it after case.sh and copies.sh.
 export LAB_UNWATCHED=1 LAB_DISK=16 # The disk "quorum" has that size, and can take a copy of the data.
 URL=http://$NET.150/
 declare -A machine_of # A prompt of the page stands for the machine of that name, unless it is in here.
@@ -8,7 +8,7 @@ commands=()
 
 # section HEADING reads the commands up to the next heading, with the lab's names.
 section() {
-	mapfile -t commands < <(sed -nE "/^#+ $1\$/,/^#/s/^    ([a-z0-9]+)# /\1 /p" "$SOURCE/docs/how-to/operate/disaster-recovery.md" |
+	mapfile -t commands < <(sed -nE "/^#+ $1\$/,/^#/s/^    ([a-z0-9]+)# /\1 /p" "$SOURCE/docs/guides/recovery.md" |
 		sed -E "s/ +#.*//; s/(TEST|DR)1/N3/; s/(TEST|DR)2/N4/; s/vm2.example.org/$NET.2/")
 }
 
@@ -49,7 +49,7 @@ production() {
 	must n2 "$(on n1 haobox node invite n2 | tail -n 1)"
 	must n1 "haobox service add shop --yes --ip $NET.150/24 --fs /dev/data:/var/www/html --unit apache2"
 	on n2 mountpoint -q /var/www/html || must n1 "haobox service move shop n2"
-	section 'Clone, restore and recover nodes'
+	section 'Back up'
 	type_rest
 	cp "$LAB_DIR/n1/upper/root/web.tar.gz" "$TMP/"
 	mark

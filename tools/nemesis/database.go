@@ -107,7 +107,7 @@ func (r *round) ail(node, signal string) {
 	}
 }
 
-// addDatabase hands a database over to the cluster as docs/how-to/services/postgres.md says, and starts the writers.
+// addDatabase hands a database over to the cluster as docs/guides/postgres.md says, and starts the writers.
 func (c *cluster) addDatabase(kind shape) error {
 	l, layout := c.lab, "debian"
 	if kind.rhel {

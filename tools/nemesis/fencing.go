@@ -134,7 +134,7 @@ func (p plan) mustReturn(node, power string) bool {
 }
 
 // oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off. A pair cannot
-// prevent that if an order takes longer than a turn of its fence race (docs/explanation/fence-races.md).
+// prevent that if an order takes longer than a turn of its fence race (docs/guides/fencing.md).
 func (p plan) oneWinner(power string) error {
 	if _, found := p.onlyFailure(); !found {
 		return nil

@@ -17,9 +17,7 @@ import (
 )
 
 const (
-	tutorial = "../../../docs/tutorials/demo.md"
-	// The transcript stands between these two lines of the tutorial.
-	transcriptBegin, transcriptEnd = "```text\n", "```\n"
+	transcript = "testdata/service.golden"
 	// The demo must fit on two screens.
 	maxLines, maxColumns = 90, 100
 )
@@ -30,13 +28,13 @@ var (
 	// progress matches what "haobox service add" prints only if it finds the service between two states. Unlike a
 	// result, such a line has no full stop.
 	progress = regexp.MustCompile(`^web (is|has|must) .*[^.]\n`)
-	// lineEnd matches the spaces at the end of a line, which the tutorial does not keep.
+	// lineEnd matches the spaces at the end of a line, which the transcript does not keep.
 	lineEnd = regexp.MustCompile(`(?m) +$`)
 )
 
 // steadyLines returns the lines of a transcript without what depends on the moment, or on the speed of the machine.
-func steadyLines(transcript string) (lines []string) {
-	for line := range strings.Lines(transcript) {
+func steadyLines(output string) (lines []string) {
+	for line := range strings.Lines(output) {
 		if !progress.MatchString(line) {
 			lines = append(lines, varying.ReplaceAllString(line, "*"))
 		}
@@ -44,7 +42,7 @@ func steadyLines(transcript string) (lines []string) {
 	return lines
 }
 
-// TestDemo runs "haobox demo", and compares its output with the transcript in the tutorial. To rewrite that:
+// TestDemo runs "haobox demo", and compares its output with the transcript and the README. To rewrite the transcript:
 //
 //	go test -tags integration -run 'TestDemo$' ./applets/haobox/demo -update
 func TestDemo(t *testing.T) {
@@ -59,30 +57,46 @@ func TestDemo(t *testing.T) {
 	}
 	nothingLeft(t, binary, room)
 
-	page, err := os.ReadFile(tutorial)
+	shown, err := os.ReadFile(transcript)
 	if err != nil {
 		t.Fatal(err)
 	}
-	before, rest, _ := strings.Cut(string(page), transcriptBegin)
-	shown, after, found := strings.Cut(rest, transcriptEnd)
-	if !found {
-		t.Fatalf("%s has no transcript", tutorial)
-	}
 	got := lineEnd.ReplaceAllString(s.out.String(), "")
-	diff := cmp.Diff(steadyLines(shown), steadyLines(got))
+	diff := cmp.Diff(steadyLines(string(shown)), steadyLines(got))
 	if diff != "" && goldentest.Updating() {
-		goldentest.Compare(t, tutorial, before+transcriptBegin+got+transcriptEnd+after)
+		goldentest.Compare(t, transcript, got)
 	} else if diff != "" {
-		t.Errorf("the transcript in %s (-shown +got):\n%s", tutorial, diff)
+		t.Errorf("%s (-shown +got):\n%s", transcript, diff)
 	}
+	expectReadmeExcerpt(t, got)
 
-	lines := strings.Split(shown, "\n")
+	lines := strings.Split(string(shown), "\n")
 	if len(lines) > maxLines {
 		t.Errorf("the transcript has %d lines, but two screens have %d", len(lines), maxLines)
 	}
 	for _, line := range lines {
 		if len(line) > maxColumns {
 			t.Errorf("wider than %d columns: %s", maxColumns, line)
+		}
+	}
+}
+
+// expectReadmeExcerpt checks that the demo has printed what the README quotes, where "..." stands for any lines.
+func expectReadmeExcerpt(t *testing.T, output string) {
+	t.Helper()
+	readme, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, rest, _ := strings.Cut(string(readme), "```text\n")
+	excerpt, _, found := strings.Cut(rest, "```\n")
+	if !found {
+		t.Fatal("README.md shows no output")
+	}
+	output = strings.Join(steadyLines(output), "")
+	for part := range strings.SplitSeq(strings.Join(steadyLines(excerpt), ""), "...\n") {
+		if _, output, found = strings.Cut(output, part); !found {
+			t.Fatalf("README.md shows what the demo does not print, or not in this order:\n%s", part)
 		}
 	}
 }

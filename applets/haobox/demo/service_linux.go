@@ -1,5 +1,5 @@
 // This file has "haobox demo service", which "make demo" runs. It types what a user would type: each command line that
-// it prints is run by a shell, and is followed by its real output. docs/tutorials/demo.md has a transcript.
+// it prints is run by a shell, and is followed by its real output. testdata/service.golden has a transcript.
 //
 // The nodes n1 and n2 are processes on the loopback interface, for root as for everybody else. They are guests of a
 // simulated z/VM, which kills the processes of a guest that it logs off.

@@ -14,20 +14,16 @@ import (
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
-// TestCCS runs the commands of docs/how-to/migrate/rhel6-ccs.md: each prints what the page shows, and
+// TestCCS runs the ccs commands of the guide to RHEL 6: each prints what the page shows, and
 // together they make the cluster of the tutorial. go test ./docs/... -run TestCCS
 // -update writes their output into the page.
 func TestCCS(t *testing.T) {
 	atTop(t)
-	const page = "docs/how-to/migrate/rhel6-ccs.md"
-	text, err := os.ReadFile(page)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := section(t, rhel6Page, "Configure it with ccs")
 	root := t.TempDir()
 	var want strings.Builder
 	ran := false // a command: its output follows
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(text) {
 		command, ok := strings.CutPrefix(line, "    $ ")
 		if ran && !ok && strings.HasPrefix(line, "    ") {
 			continue
@@ -42,7 +38,7 @@ func TestCCS(t *testing.T) {
 			want.WriteString("    " + l)
 		}
 	}
-	goldentest.Compare(t, page, want.String())
+	goldentest.Compare(t, rhel6Page, strings.Replace(readPages(t, rhel6Page)[rhel6Page], text, want.String(), 1))
 
 	file, err := os.ReadFile(filepath.Join(root, "cluster.conf"))
 	if err != nil {

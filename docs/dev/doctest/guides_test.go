@@ -38,8 +38,19 @@ func readPages(t *testing.T, patterns ...string) map[string]string {
 	return pages
 }
 
+// section returns the text of a page from a heading of the second level to the next.
+func section(t *testing.T, page, heading string) string {
+	t.Helper()
+	_, rest, found := strings.Cut(readPages(t, page)[page], "\n## "+heading+"\n")
+	if !found {
+		t.Fatalf("%s has no section %q", page, heading)
+	}
+	text, _, _ := strings.Cut(rest, "\n## ")
+	return text
+}
+
 // guides are the pages for users, as patterns for readPages.
-var guides = []string{"docs/tutorials/*.md", "docs/how-to/*/*.md", "docs/reference/*.md", "docs/explanation/*.md"}
+var guides = []string{"docs/guides/*.md", "docs/reference/*.md"}
 
 // typedCommand matches the arguments of a haobox command in a code span, or at the start of a line in a code block.
 var typedCommand = regexp.MustCompile("(?m)`haobox\\s+([^`|]+)|^ {4,}(?:\\w*[#$] )?(?:bin/)?haobox (\\S[^#|;\n]*)")
@@ -99,7 +110,7 @@ func TestLinks_Sections(t *testing.T) {
 	atTop(t)
 	heading, punctuation := regexp.MustCompile(`(?m)^#+ (.*)`), regexp.MustCompile(`[^\w -]`)
 	link := regexp.MustCompile(`\]\(([\w./-]+\.md)?#([^)]+)\)`)
-	pages, sections := readPages(t, "*.md", "*/*.md", "docs/*/*.md", "docs/*/*/*.md"), map[string]bool{}
+	pages, sections := readPages(t, "*.md", "*/*.md", "docs/*/*.md"), map[string]bool{}
 	for name, text := range pages {
 		for _, match := range heading.FindAllStringSubmatch(text, -1) {
 			words := punctuation.ReplaceAllString(strings.ToLower(match[1]), "")
@@ -119,8 +130,8 @@ func TestLinks_Sections(t *testing.T) {
 // TestGuides_RecipesHaveCases checks that the lab types every recipe.
 func TestGuides_RecipesHaveCases(t *testing.T) {
 	atTop(t)
-	const page = "docs/how-to/services/applications.md"
-	_, recipes, _ := strings.Cut(readPages(t, page)[page], "\n## Recipes\n")
+	const page = "docs/guides/recipes.md"
+	recipes := section(t, page, "Applications on a shared disk")
 	var want []string
 	for _, heading := range regexp.MustCompile(`(?m)^### (\w+)`).FindAllStringSubmatch(recipes, -1) {
 		want = append(want, "tools/lab/cases/recipe-"+strings.ToLower(heading[1]))

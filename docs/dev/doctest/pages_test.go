@@ -56,16 +56,16 @@ func TestCommands(t *testing.T) {
 // attribute is one of its agents.
 func TestServices_Example(t *testing.T) {
 	atTop(t)
-	text, err := os.ReadFile("docs/how-to/services/services.md")
+	text, err := os.ReadFile("docs/guides/services.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, found := strings.Cut(string(text), "    <service ")
 	service, _, closed := strings.Cut(rest, "</service>")
 	if !found || !closed {
-		t.Fatal("docs/how-to/services/services.md has no <service>")
+		t.Fatal("docs/guides/services.md has no <service>")
 	}
-	doc, err := config.Parse("docs/how-to/services/services.md", []byte(`<cluster name="c" config_version="1">
+	doc, err := config.Parse("docs/guides/services.md", []byte(`<cluster name="c" config_version="1">
 <cman two_node="1" expected_votes="1"/>
 <clusternodes><clusternode name="a" nodeid="1"><fence><method name="1"><device name="f" port="N"/></method></fence>
 </clusternode>

@@ -1,10 +1,9 @@
 package doctest
 
-// The tests in this file check that a test stands behind each command and picture of README.md.
+// The tests in this file check that a test stands behind each command of README.md.
 // Most of those tests need root, so this file only reads their sources.
 
 import (
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,10 +13,10 @@ import (
 const readmePage = "README.md"
 
 // readmeCommands returns the commands of the README, without prompts and comments. A command is a line of a code
-// block, or a code span of several words.
+// block, or a code span of several words. The fenced block has the demo's output, which TestDemo checks.
 func readmeCommands(t *testing.T) (commands []string) {
 	t.Helper()
-	text := regexp.MustCompile(`\\\n +`).ReplaceAllString(readPages(t, readmePage)[readmePage], "")
+	text := regexp.MustCompile("(?s)\\\\\n +|```.*?```").ReplaceAllString(readPages(t, readmePage)[readmePage], "")
 	for _, line := range regexp.MustCompile(`(?m)^    (?:\w+# )?(.*?)(?: +# .*)?$`).FindAllStringSubmatch(text, -1) {
 		commands = append(commands, line[1])
 	}
@@ -43,7 +42,7 @@ func scriptCode(t *testing.T, patterns ...string) string {
 // command from the README by its first words. The scripts of CI spell theirs out.
 func TestReadme_Commands(t *testing.T) {
 	atTop(t)
-	const typingTests = "tools/lab/cases/readme-* testdata/integration/ksys_readme.txtar"
+	const typingTests = "tools/lab/cases/readme-* testdata/integration/*_readme.txtar"
 	commands, isTyped := readmeCommands(t), map[string]bool{}
 	call := regexp.MustCompile(`(?:types \S+|readme_command|type\.sh \S+) '([^']+)'`)
 	for _, match := range call.FindAllStringSubmatch(scriptCode(t, strings.Fields(typingTests)...), -1) {
@@ -59,25 +58,6 @@ func TestReadme_Commands(t *testing.T) {
 		isInCI := regexp.MustCompile(`[\s'(]` + regexp.QuoteMeta(command) + `[\s']`).MatchString(ci)
 		if !isTyped[command] && !isInCI {
 			t.Errorf("no test runs %q of README.md: add it to .ci/run, tools/check or one of %s", command, typingTests)
-		}
-	}
-}
-
-// TestReadme_Pictures checks that the browser test makes each picture of the README.
-func TestReadme_Pictures(t *testing.T) {
-	atTop(t)
-	const maker = "tools/browser/pictures_test.go"
-	pages := readPages(t, readmePage, maker)
-	image := regexp.MustCompile(`(?:!\[[^\]]*\]\(|<img [^>]*src=")([^)"]+)`)
-	pictures := image.FindAllStringSubmatch(pages[readmePage], -1)
-	if len(pictures) == 0 {
-		t.Error("README.md has no picture")
-	}
-	for _, picture := range pictures {
-		folder, name := path.Split(picture[1])
-		isMade := folder == "docs/images/" && strings.Contains(pages[maker], `.picture("`+name+`"`)
-		if !isMade {
-			t.Errorf("README.md shows %s, which %s does not make", picture[1], maker)
 		}
 	}
 }

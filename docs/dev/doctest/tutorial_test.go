@@ -19,15 +19,13 @@ import (
 // that for all: the go command would not see it, and report a cached pass after a page has changed.
 func atTop(t *testing.T) { t.Chdir("../../..") }
 
-// tutorial is docs/tutorials/rhel6-web-service.md: its examples, without their indentation.
+const rhel6Page = "docs/guides/rhel6.md"
+
+// tutorial returns the examples that build a web service with the RHEL 6 tools, without their indentation.
 func tutorial(t *testing.T) []string {
 	t.Helper()
-	text, err := os.ReadFile("docs/tutorials/rhel6-web-service.md")
-	if err != nil {
-		t.Fatal(err)
-	}
 	var out []string
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(section(t, rhel6Page, "Build a web service")) {
 		if example, ok := strings.CutPrefix(line, "    "); ok {
 			out = append(out, strings.TrimRight(example, "\n"))
 		}
@@ -40,11 +38,11 @@ func between(t *testing.T, lines []string, first, last string) []string {
 	t.Helper()
 	from := slices.Index(lines, first)
 	if from < 0 {
-		t.Fatalf("docs/tutorials/rhel6-web-service.md has no example %q", first)
+		t.Fatalf("docs/guides/rhel6.md has no example %q", first)
 	}
 	to := slices.Index(lines[from:], last)
 	if to < 0 {
-		t.Fatalf("docs/tutorials/rhel6-web-service.md has no %q after %q", last, first)
+		t.Fatalf("docs/guides/rhel6.md has no %q after %q", last, first)
 	}
 	return lines[from : from+to+1]
 }

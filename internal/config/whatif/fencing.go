@@ -12,7 +12,7 @@ import (
 )
 
 // Some devices can show that a victim is off only under a condition, which the answer then names. These texts follow
-// the word "if" (docs/how-to/fencing/lost-hypervisor.md).
+// the word "if" (docs/guides/fencing.md).
 const (
 	ifSeenDown    = "the other members of the SSI cluster see it go down"
 	ifDeactivated = "the HMC shows its LPAR as deactivated"

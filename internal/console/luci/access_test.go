@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 )
 
-// The expectations in this file come from docs/how-to/operate/luci.md and the labels of the permissions.
+// The expectations in this file come from docs/guides/luci.md and the labels of the permissions.
 
 const (
 	admins    = "admin" // root cannot log in beside it

@@ -1,4 +1,4 @@
-// This file runs drills (docs/how-to/operate/drill.md). A drill tests recovery with real faults: it moves a service,
+// This file runs drills (docs/guides/operation.md). A drill tests recovery with real faults: it moves a service,
 // kills it, and has its node fenced. A node carries the drill out. luci only starts it, and shows its progress and
 // results.
 

@@ -24,7 +24,7 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// TestProxy_Nginx runs nginx with the configuration of docs/how-to/operate/luci.md. Only its ports and files are
+// TestProxy_Nginx runs nginx with the configuration of docs/guides/luci.md. Only its ports and files are
 // others.
 func TestProxy_Nginx(t *testing.T) {
 	testskip.IfNoGuestProgram(t, "nginx")
@@ -46,7 +46,7 @@ func TestProxy_Nginx(t *testing.T) {
 	_, port, _ := net.SplitHostPort(l.Addr().String())
 	front := "127.73.0.1:" + port
 	c.url = "https://" + name + ":" + port
-	_, printed, _ := strings.Cut(string(must(os.ReadFile("../../../docs/how-to/operate/luci.md"))), "\n    server {")
+	_, printed, _ := strings.Cut(string(must(os.ReadFile("../../../docs/guides/luci.md"))), "\n    server {")
 	printed, _, _ = strings.Cut(printed, "\n\n")
 	printed = strings.NewReplacer("listen 443", "listen "+front, "127.0.0.1:8084", l.Addr().String(),
 		"/etc/nginx", dir,

@@ -1,5 +1,5 @@
 // This file simulates ksysmgr, the command line of KSYS (the controller of IBM VM Recovery Manager), for the commands
-// that docs/how-to/services/ksys.md lists. They come from IBM's paper "Achieving KSYS high availability through IBM
+// that docs/guides/ksys.md lists. They come from IBM's paper "Achieving KSYS high availability through IBM
 // PowerHA", which shows none of their output, so the texts are ours. What counts is the order: a command fails if
 // something that it names has not been added yet.
 

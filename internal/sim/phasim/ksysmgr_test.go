@@ -63,14 +63,16 @@ func (r *ksysRig) expect(node, command string, code int, pattern string) {
 	}
 }
 
-// documented returns the calls of ksysmgr in docs/how-to/services/ksys.md: those of each section's examples, and those
+// documented returns the calls of ksysmgr in docs/guides/ksys.md: those of each section's examples, and those
 // in the prose.
 func documented(t *testing.T) (sections [][]string, inline []string) {
-	page, err := os.ReadFile("../../../docs/how-to/services/ksys.md")
+	page, err := os.ReadFile("../../../docs/guides/ksys.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	for section := range strings.SplitSeq(string(page), "\n#") {
+	// The script ksys_update_guide types the rest.
+	setup, _, _ := strings.Cut(string(page), "\n## Update ")
+	for section := range strings.SplitSeq(setup, "\n#") {
 		var commands []string
 		for _, m := range regexp.MustCompile(`(?m)^ {4,}(ksysmgr [^#\n]*)`).FindAllStringSubmatch(section, -1) {
 			commands = append(commands, m[1])
@@ -79,7 +81,7 @@ func documented(t *testing.T) (sections [][]string, inline []string) {
 			sections = append(sections, commands)
 		}
 	}
-	for _, m := range regexp.MustCompile("`(ksysmgr\\s[^`]*)`").FindAllStringSubmatch(string(page), -1) {
+	for _, m := range regexp.MustCompile("`(ksysmgr\\s[^`]*)`").FindAllStringSubmatch(setup, -1) {
 		inline = append(inline, strings.Replace(m[1], "ACTION CLASS", "add host", 1))
 	}
 	if len(sections) != 2 || len(inline) == 0 {

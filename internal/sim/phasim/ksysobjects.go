@@ -15,7 +15,7 @@ import (
 )
 
 // Each host that is added turns out to have this many VIOS and virtual machines. They are numbered across all hosts,
-// so that their names are those in docs/how-to/services/ksys.md: VIOS1, VM1 and so on.
+// so that their names are those in docs/guides/ksys.md: VIOS1, VM1 and so on.
 const (
 	viosPerHost = 2
 	vmsPerHost  = 3

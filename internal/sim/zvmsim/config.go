@@ -218,7 +218,7 @@ const DefaultOtherUsers = 58
 const DefaultLevel = 720
 
 // DefaultDelays are the delays of a realistic system. A real logoff takes 1 to 30 s. Nobody has published the time
-// of a request, so Answer and Directory are our estimates (docs/reference/real-zvm.md).
+// of a request, so Answer and Directory are our estimates (docs/guides/hardware.md).
 func DefaultDelays() Delays {
 	d := InstantDelays()
 	d.Answer, d.Directory = 500*time.Millisecond, 1500*time.Millisecond

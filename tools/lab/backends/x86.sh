@@ -120,7 +120,7 @@ first_boot() {
 		for unit in $(systemctl --failed --plain --no-legend | cut -d " " -f 1); do systemctl -q start "$unit" || echo "$unit fails"; done
 		udevadm settle -t 3600; modprobe -a xfs nfsv3 nfsv4' || die "$guest did not finish its boot; see $dir/$guest.console"
 	if [ "$guest" != c ]; then
-		# What docs/how-to/services/gfs2.md tells a user to do after the installation. Debian has also started corosync, with a sample cluster.
+		# What docs/guides/storage.md tells a user to do after the installation. Debian has also started corosync, with a sample cluster.
 		"$self" remote "$guest" 'systemctl -q disable --now lvmlocks lvmlockd dlm; systemctl stop corosync; systemctl reset-failed'
 	fi
 	"$self" remote "$guest" sync

@@ -14,7 +14,7 @@ real_server() {
 		skip "the real server $1 has no network"
 }
 
-# real_servers does what docs/how-to/services/load-balancer.md tells a user to do.
+# real_servers does what docs/guides/recipes.md tells a user to do.
 real_servers() {
 	local n
 	for n in 1 2; do

@@ -40,7 +40,7 @@ func asText(p *explain.Page, b *bytes.Buffer) error { return p.Text(b) }
 func asJSON(p *explain.Page, b *bytes.Buffer) error { return p.JSON(b) }
 func asSVG(p *explain.Page, b *bytes.Buffer) error  { return p.SVG(b) }
 
-// The manual's cluster is explained in docs, as text and as a picture.
+// The example cluster is explained as text, as JSON, and as the picture that the guide shows.
 func TestExample(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../../../conf/cluster.conf.example")
@@ -48,7 +48,7 @@ func TestExample(t *testing.T) {
 		t.Fatal(err)
 	}
 	p := page(t, "cluster.conf", text)
-	goldentest.Compare(t, "../../../../docs/reference/explain.txt", render(t, p, asText))
+	goldentest.Compare(t, "testdata/example.txt", render(t, p, asText))
 	goldentest.Compare(t, "../../../../docs/images/explain.svg", render(t, p, asSVG))
 	goldentest.Compare(t, "testdata/example.json", render(t, p, asJSON))
 }

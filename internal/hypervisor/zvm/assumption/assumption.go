@@ -1,5 +1,5 @@
 // Package assumption is "smapictl selftest". It checks on a real system what haobox assumes about z/VM
-// (docs/reference/real-zvm.md).
+// (docs/guides/hardware.md).
 //
 // It changes no guest and no directory entry. All that it leaves behind are a few events of its own, which
 // subscribers ignore. Its requests go one after the other, and none follows one whose password was refused or

@@ -165,13 +165,13 @@ func TestRun_Interrupted(t *testing.T) {
 // TestAssumptions_AreDocumented: a reader of a report finds each name on the page.
 func TestAssumptions_AreDocumented(t *testing.T) {
 	t.Parallel()
-	page, err := os.ReadFile("../../../../docs/reference/real-zvm.md")
+	page, err := os.ReadFile("../../../../docs/guides/hardware.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, f := range assumptions() {
 		if !strings.Contains(string(page), "`"+f.Name+"`") {
-			t.Errorf("docs/reference/real-zvm.md lacks `%s`", f.Name)
+			t.Errorf("docs/guides/hardware.md lacks `%s`", f.Name)
 		}
 	}
 }

@@ -20,7 +20,7 @@ const (
 
 // Finding is what a run of "smapictl selftest" has learnt about one assumption that haobox makes about z/VM.
 type Finding struct {
-	// Name is that of its row in docs/reference/real-zvm.md.
+	// Name is that of its row in docs/guides/hardware.md.
 	Name       string  `json:"name"`
 	Assumption string  `json:"assumption"`
 	Verdict    Verdict `json:"verdict"`

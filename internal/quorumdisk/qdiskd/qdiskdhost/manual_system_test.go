@@ -26,17 +26,19 @@ const (
 	maxOwn    = 6 << 10
 )
 
-// TestManual is chapter 7.1 of the manual, as docs/tutorials/rhel6-quorum-disk.md goes through
+// TestManual is chapter 7.1 of the manual, as docs/guides/rhel6.md goes through
 // it: every command of the page runs in a node with a real corosync, and must
 // print what the page says.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	corotest.Need(t)
-	page, err := os.ReadFile("../../../../docs/tutorials/rhel6-quorum-disk.md")
+	page, err := os.ReadFile("../../../../docs/guides/rhel6.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	commands := consoleOf(string(page))
+	_, section, _ := strings.Cut(string(page), "\n## Set up a quorum disk by hand\n")
+	section, _, _ = strings.Cut(section, "\n## ")
+	commands := consoleOf(section)
 	if len(commands) < 25 {
 		t.Fatalf("the page has %d commands", len(commands))
 	}

@@ -435,7 +435,7 @@ func TestReal_ApacheOCFTester(t *testing.T) {
 	}
 }
 
-// TestReal_Nginx is the example of docs/how-to/services/services.md: a server without an agent of its own
+// TestReal_Nginx is the example of docs/guides/services.md: a server without an agent of its own
 // through its init script.
 func TestReal_Nginx(t *testing.T) {
 	if !agentstest.Inside(t, false) {

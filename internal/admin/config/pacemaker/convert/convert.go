@@ -4,7 +4,7 @@
 //
 // The CIB is Pacemaker's configuration in XML, and a primitive is a single resource in it.
 //
-// The package only computes: the caller reads the files. docs/reference/pacemaker.md has the mapping, and
+// The package only computes: the caller reads the files. docs/guides/pacemaker.md has the mapping, and
 // docs/design.md the rules.
 //
 //	convert.go   the steps, and the check of the result

@@ -373,7 +373,7 @@ func (m *importer) orderWithin(o sequence, all []sequence) {
 	s := o.from.service
 	s.comesFrom(o.elem)
 	// An address that starts after a promotion may have to stay until after the demotion: standbys replicate through
-	// it, and the demotion waits for them (docs/how-to/services/ocf-roles.md). outlives finds the order that says so.
+	// it, and the demotion waits for them (docs/guides/recipes.md). outlives finds the order that says so.
 	outlives := func(x sequence) bool {
 		return !x.starts && x.from == o.to && x.to.res.Top() == o.from.res.Top()
 	}
