@@ -39,7 +39,7 @@ func vendors(t *testing.T) (all []vendor) {
 	return all
 }
 
-// TestVendors states the figure of docs/guides/pacemaker.md: 18 of 21 clusters from vendors' guides can be
+// TestVendors states the figure of docs/reference/benchmarks.md: 18 of 21 clusters from vendors' guides can be
 // adopted.
 func TestVendors(t *testing.T) {
 	t.Parallel()

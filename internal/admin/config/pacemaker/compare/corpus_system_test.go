@@ -65,7 +65,7 @@ func corpus(t *testing.T) (all []specimen) {
 	return all
 }
 
-// TestCorpus imports the CIBs of Debian's source package of Pacemaker. docs/guides/pacemaker.md quotes a count
+// TestCorpus imports the CIBs of Debian's source package of Pacemaker. docs/reference/benchmarks.md quotes a count
 // that it logs.
 func TestCorpus(t *testing.T) {
 	t.Parallel()
