@@ -105,10 +105,12 @@ source: ## the last commit as an archive with its modules, and as a source RPM, 
 release: ## all that a release has, with SBOMs, BUILDINFO and SHA256SUMS, in dist/release; KEY signs it
 	@[ -z "$$(git status --porcelain)" ] || { echo 'make release: commit your changes first, because the sources are those of the last commit' >&2; exit 1; }
 	@tools/pack --needs all
-	$(MAKE) packages aix source
+	$(MAKE) packages $(if $(filter aix/%,$(DIST)),aix) source
 	rm -rf dist/release && mkdir dist/release
 	cp dist/packages/* dist/source/* $(addprefix dist/haobox-,$(subst /,-,$(DIST))) dist/release/
-	$(call SIGN,dist/release/*.src.rpm dist/release/*.aix*.rpm)
+	@# GitHub would rename the files of a candidate in this way, and the checksums would no longer find them.
+	cd dist/release && for file in *~*; do [ ! -e "$$file" ] || mv "$$file" "$$(echo "$$file" | tr '~' .)"; done
+	$(call SIGN,dist/release/*.src.rpm $(if $(filter aix/%,$(DIST)),dist/release/*.aix*.rpm))
 	cd dist/release && go version -m $(addprefix haobox-,$(subst /,-,$(DIST))) >BUILDINFO
 	cd dist/release && export LC_ALL=C && sha256sum -- * >../SHA256SUMS && mv ../SHA256SUMS .
 	$(call SIGN,dist/release/SHA256SUMS)
@@ -136,7 +138,7 @@ FISHDIR := $(SHARE)/fish/vendor_completions.d
 ZSHDIR  := $(SHARE)/zsh/site-functions
 
 # The packages hold what this installs: see tools/pack.
-install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, units, manual pages, completion, examples
+install: build ## install below DESTDIR and PREFIX (/usr): binary, symlinks, units, manual pages, documents, completion, examples
 	@set -e; for page in man/*.[158]; do \
 		install -D -m 644 $$page '$(SHARE)'/man/man$${page##*.}/$${page##*/}; \
 	done

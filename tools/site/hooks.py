@@ -1,6 +1,6 @@
 """Adapts the documents, which are written to be read in the repository, to MkDocs.
 
-MkDocs calls the functions on_*, in the order in which they stand here. They take the navigation from the index, add the
+MkDocs calls the functions on_*, in the order in which they stand here. They make the README the home page, add the
 manual pages, lead links to all other files to the repository, and check the result. A warning fails the build.
 """
 
@@ -19,9 +19,26 @@ HERE = Path(__file__).resolve().parent
 TOP = HERE.parent.parent
 DOCS = TOP / "docs"
 MANUALS = sorted((TOP / "man").glob("*.[158]"))
-REPOSITORY = "https://github.com/haobox/haobox/blob/main/"
-# These folders of docs are for contributors, and stay out of the site.
-LEFT_OUT = ("dev", "rules")
+# A workflow knows where the repository is. Only then does the site offer a download.
+IS_HOSTED = "GITHUB_REPOSITORY" in os.environ
+REPOSITORY = "/".join(
+    [os.environ.get("GITHUB_SERVER_URL", "https://github.com"), os.environ.get("GITHUB_REPOSITORY", "haobox/haobox")]
+)
+REVISION = os.environ.get("GITHUB_REF_NAME", "main")
+# PAGES maps each file of the repository that the site has to its name there. The rest of docs is for contributors.
+PAGES = {
+    TOP / "README.md": "index.md",
+    TOP / "CHANGELOG.md": "changelog.md",
+    TOP / "SECURITY.md": "reference/reporting.md",
+    TOP / "man/README.md": "reference/differences.md",
+    **{file: f"man/{file.name}.md" for file in MANUALS},
+    **{
+        file: file.relative_to(DOCS).as_posix()
+        for folder in ("guides", "reference", "images")
+        for file in sorted((DOCS / folder).glob("*"))
+    },
+}
+SOURCES = {name: file for file, name in PAGES.items()}
 # LINK matches the target of a relative link in Markdown, and its anchor.
 LINK = re.compile(r"\]\(([^):#\s]+)(#[^)\s]*)?\)")
 
@@ -34,31 +51,19 @@ def slug(heading, _separator="-"):
     return re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
 
 
-def page_of(file):
-    """Returns the name of a file of the repository in the site, or None if the site does not have it."""
-    if file in MANUALS:
-        return f"man/{file.name}.md"
-    if DOCS in file.parents and file.relative_to(DOCS).parts[0] not in LEFT_OUT:
-        return file.relative_to(DOCS).as_posix()
-    return None
-
-
 def navigation():
-    """Returns the headings of the index as sections, each with the pages that it links to."""
-    parts = [{"Contents": "README.md"}]
-    part = section = None
-    for line in (DOCS / "README.md").read_text().splitlines():
-        if line.startswith("## "):
-            part = section = []
-            parts.append({line[3:]: part})
-        elif line.startswith("### "):
-            section = []
-            part.append({line[4:]: section})
-        elif section is not None:
-            pages = (page_of((DOCS / target).resolve()) for target, _ in LINK.findall(line))
-            section.extend(page for page in pages if page)
-    parts.append({"Manual pages": [page_of(manual) for manual in MANUALS]})
-    return parts
+    """Returns a section for each folder. Its pages have the order of the README's table, and any others follow."""
+    table = "".join(re.findall(r"(?m)^\|.*", (TOP / "README.md").read_text()))
+    listed = [PAGES.get((TOP / target).resolve()) for target, _ in LINK.findall(table)]
+    pages = [name for name in dict.fromkeys(listed + sorted(SOURCES)) if name and name.endswith(".md")]
+    return [
+        {"Home": "index.md"},
+        *([{"Download": f"{REPOSITORY}/releases/latest"}, {"Sources": REPOSITORY}] if IS_HOSTED else []),
+        {"Guides": [name for name in pages if name.startswith("guides/")]},
+        {"Reference": [name for name in pages if name.startswith("reference/")]},
+        {"Manual pages": [PAGES[manual] for manual in sorted(MANUALS, key=lambda manual: manual.stem)]},
+        "changelog.md",
+    ]
 
 
 def render(manual):
@@ -97,12 +102,13 @@ def on_files(files, config):
     def new(name, folder):
         return File(name, str(folder), config["site_dir"], config["use_directory_urls"])
 
-    kept = [file for file in files if Path(file.src_path).parts[0] not in LEFT_OUT]
+    kept = [file for file in files if DOCS not in Path(file.abs_src_path).parents]  # those of the theme
     kept.append(new("site.css", HERE))
-    Path(rendered.name, "man").mkdir(exist_ok=True)
-    for manual in MANUALS:
-        Path(rendered.name, page_of(manual)).write_text(render(manual))
-        kept.append(new(page_of(manual), rendered.name))
+    for file, name in PAGES.items():
+        copy = Path(rendered.name, name)
+        copy.parent.mkdir(exist_ok=True)
+        copy.write_bytes(render(file).encode() if file in MANUALS else file.read_bytes())
+        kept.append(new(name, rendered.name))
     return Files(kept)
 
 
@@ -114,12 +120,12 @@ def on_page_markdown(markdown, page, **_):
     page.title = page.title.replace("`", "")
 
     def redirect(match):
-        file, anchor = (DOCS / folder / match[1]).resolve(), match[2] or ""
-        if page_of(file):
-            return f"]({os.path.relpath(page_of(file), folder or '.')}{anchor})"
+        file, anchor = (SOURCES[name].parent / match[1]).resolve(), match[2] or ""
+        if file in PAGES:
+            return f"]({os.path.relpath(PAGES[file], folder or '.')}{anchor})"
         if not file.exists() or anchor and not has_section(file, anchor):
             log.warning("%s: the link to %s%s leads nowhere", name, match[1], anchor)
-        return f"]({REPOSITORY}{os.path.relpath(file, TOP)}{anchor})"
+        return f"]({REPOSITORY}/blob/{REVISION}/{os.path.relpath(file, TOP)}{anchor})"
 
     return LINK.sub(redirect, markdown)
 

@@ -1,7 +1,6 @@
-# The site of "make site". There is no navigation here, because hooks.py takes it from docs/README.md.
+# The site of "make site". There is no navigation here, because hooks.py takes it from the README.
 # There is no repo_url either, because the theme would then call GitHub from every page.
 site_name: haobox
-copyright: <a href="https://github.com/haobox/haobox">haobox on GitHub</a>
 docs_dir: ../../docs
 use_directory_urls: false
 hooks: [hooks.py]
