@@ -10,7 +10,7 @@ package conf
 //go:generate go test -tags integration ../internal/admin/config/explain ../applets/rgtools -update
 //go:generate go test ../internal/console/luci -run TestOpenAPI -update
 //go:generate go test ../man -update
-//go:generate go test ../docs/... -run TestCommands -update
+//go:generate go test ../applets/internal/doctest -run TestCommands -update
 
 import (
 	"embed"

@@ -17,7 +17,7 @@ import (
 )
 
 // TestCommands checks the table of commands.md against the one of the binary; go
-// test ./docs -run TestCommands -update rewrites it.
+// test -run TestCommands -update rewrites it.
 func TestCommands(t *testing.T) {
 	atTop(t)
 	const head, end = "| applet | what it is | installed as |\n|---|---|---|\n", "\n\n"
@@ -90,7 +90,7 @@ func TestIndex(t *testing.T) {
 		listed[filepath.Join(filepath.Dir(index), link[1])]++
 	}
 	err := filepath.WalkDir("docs", func(page string, _ fs.DirEntry, err error) error {
-		if filepath.Ext(page) != ".md" || page == index || strings.HasPrefix(page, "docs/dev/") {
+		if filepath.Ext(page) != ".md" || page == index {
 			return err
 		}
 		if n := listed[page]; n != 1 {

@@ -15,7 +15,7 @@ import (
 )
 
 // TestCCS runs the ccs commands of the guide to RHEL 6: each prints what the page shows, and
-// together they make the cluster of the tutorial. go test ./docs/... -run TestCCS
+// together they make the cluster of the tutorial. go test -run TestCCS
 // -update writes their output into the page.
 func TestCCS(t *testing.T) {
 	atTop(t)

@@ -18,7 +18,7 @@ type checkStep struct{ machine, command, output string }
 // checkSteps returns the commands of that checklist that match the pattern.
 func checkSteps(t *testing.T, pattern string) (steps []checkStep) {
 	t.Helper()
-	page, err := os.ReadFile("../../guides/hardware.md")
+	page, err := os.ReadFile("../../../docs/guides/hardware.md")
 	if err != nil {
 		t.Fatal(err)
 	}

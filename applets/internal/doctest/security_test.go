@@ -30,7 +30,7 @@ func TestSecurity(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const model, list = "docs/reference/security.md", "docs/dev/security-tests.md"
+	const model, list = "docs/reference/security.md", "applets/internal/doctest/testdata/security-tests.md"
 	pages := readPages(t, model, list)
 	numberedRow := regexp.MustCompile(`(?m)^\| (\d+) \| (.*) \|$`)
 	claims := numberedRow.FindAllStringSubmatch(pages[model], -1)
