@@ -31,7 +31,6 @@ PAGES = {
     TOP / "CHANGELOG.md": "changelog.md",
     TOP / "SECURITY.md": "reference/reporting.md",
     TOP / "man/README.md": "reference/differences.md",
-    DOCS / "dev/ksys-evidence.md": "reference/ksys-evidence.md",
     **{file: f"man/{file.name}.md" for file in MANUALS},
     **{
         file: file.relative_to(DOCS).as_posix()
