@@ -86,7 +86,8 @@ func TestIndex(t *testing.T) {
 	atTop(t)
 	const index = "docs/README.md"
 	listed := map[string]int{}
-	for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(readPages(t, index)[index], -1) {
+	text := readPages(t, index)[index]
+	for _, link := range regexp.MustCompile(`\]\(([^):#]+)[)#]`).FindAllStringSubmatch(text, -1) {
 		listed[filepath.Join(filepath.Dir(index), link[1])]++
 	}
 	err := filepath.WalkDir("docs", func(page string, _ fs.DirEntry, err error) error {
