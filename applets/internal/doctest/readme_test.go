@@ -53,7 +53,7 @@ func TestReadme_Commands(t *testing.T) {
 		}
 		isTyped[commands[first]] = true
 	}
-	ci := strings.ReplaceAll(scriptCode(t, ".ci/run", "tools/check"), "make -s ", "make ")
+	ci := strings.ReplaceAll(scriptCode(t, ".ci/run", "tools/check", "tools/release"), "make -s ", "make ")
 	for _, command := range commands {
 		isInCI := regexp.MustCompile(`[\s'(]` + regexp.QuoteMeta(command) + `[\s']`).MatchString(ci)
 		if !isTyped[command] && !isInCI {
