@@ -44,7 +44,8 @@ func TestPages(t *testing.T) {
 			}
 			if name == "haobox" {
 				needed = append(needed, "BEGIN index:")
-				checkMentions(t, b.checkPage(t, file, subject{applet: name, command: c}, needed)+b.checkCommandPages(t, c))
+				page := b.checkPage(t, file, subject{applet: name, command: c}, needed)
+				checkMentions(t, page+b.checkCommandPages(t, c))
 				return
 			}
 			if len(c.subcommands) > 0 {
