@@ -23,6 +23,7 @@ import (
 // agent reads its options from standard input.
 func RunZVM(ctx context.Context, env platform.Env, kind string, args []string) error {
 	a := zvm.Agent{Name: kind, CalledAs: args[0], Version: version.String(), Dial: zvm.Dial}
+	connectToCluster(&a)
 	return runAgent(ctx, env, zvm.Options(kind), args, a.Run)
 }
 

@@ -7,8 +7,7 @@ import (
 )
 
 // RequestLifetime is how long a hypervisor may still execute a power request after its agent has stopped waiting for
-// the answer. It is the longest time that a guest of z/VM was seen to need for a logoff. A reboot that waits this
-// long still fits into Pacemaker's default timeout of 60 s.
+// the answer. It is the longest time that a guest of z/VM was seen to need for a logoff.
 const RequestLifetime = 40 * time.Second
 
 // FenceCause is a code for why a fence agent has failed.

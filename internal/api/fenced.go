@@ -224,6 +224,8 @@ type FenceDomain struct {
 	// Racing says that this node has lost the other one of a pair, and has not begun to fence it. The other node may
 	// be running, and fence this one first.
 	Racing bool `json:"racing,omitempty"`
+	// RaceWay says what would decide a fence race. It is empty unless the domain is a pair that could have one.
+	RaceWay RaceWay `json:"race_way,omitempty"`
 	// MaintenanceUntil is when fencing begins again. It is zero outside maintenance mode.
 	MaintenanceUntil time.Time `json:"disarmed_until,omitzero"`
 	// ClockOffset is by how many seconds the clock of the answering node, and so MaintenanceUntil, is ahead of the
@@ -234,6 +236,18 @@ type FenceDomain struct {
 	// Nodes are all nodes, for "fence_tool ls -n".
 	Nodes []DomainNode `json:"nodes"`
 }
+
+// RaceWay is what keeps the nodes of a split pair from fencing each other.
+type RaceWay string
+
+const (
+	// RaceByFlags means that z/VM decides, by flag guests that both nodes have tested.
+	RaceByFlags RaceWay = "flags"
+	// RaceLacksFlags means that the nodes take turns and ask z/VM, until they have such guests.
+	RaceLacksFlags RaceWay = "turns_without_flags"
+	// RaceByTurns means that they take turns, because their fence devices cannot use flag guests.
+	RaceByTurns RaceWay = "turns"
+)
 
 // DomainNode is a line of "fence_tool ls -n".
 type DomainNode struct {

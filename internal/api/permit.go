@@ -16,10 +16,11 @@ const permitLimit = 5 * time.Minute
 type PermitRequest struct {
 	// Ticket identifies the attempt to fence that the agent belongs to. fenced passes it to the agent at its start.
 	Ticket string `json:"ticket"`
+	// Won says that the fence device has decided the fence race for this node, so that the order needs no turn.
+	Won bool `json:"won,omitempty"`
 }
 
-// AwaitPermit waits until fenced permits the agent that has this ticket to send one order. After any error, the agent
-// must not send it.
-func (c Client) AwaitPermit(ctx context.Context, ticket string) error {
-	return send(ctx, c.WithLimit(permitLimit), Fenced, "/v1/permit", PermitRequest{ticket})
+// AwaitPermit waits until fenced permits an agent to send one order. After any error, the agent must not send it.
+func (c Client) AwaitPermit(ctx context.Context, in PermitRequest) error {
+	return send(ctx, c.WithLimit(permitLimit), Fenced, "/v1/permit", in)
 }

@@ -33,7 +33,11 @@ type (
 		// Early says that corosync still counts the node as a member: the attempt follows a report of its failure, and
 		// does not wait for the token timeout. Even a device that reboots leaves the node off then.
 		Early bool
-		// SwitchOn, with Early, only switches on a node that an early attempt has left off.
+		// Silent, with Early, says that the node has only been silent. Each order then needs a permit.
+		Silent bool
+		// Contest is for a node that may be fencing this one.
+		Contest Contest
+		// SwitchOn, with Early, only switches on a node that an earlier attempt has left off.
 		SwitchOn bool
 		// OpenOff is how long the fence device may still carry out an "off" from the previous master, which is the
 		// daemon that was in charge of fencing before this one.
@@ -74,6 +78,14 @@ func (StopCheck) action() {}
 func (Log) action()       {}
 func (Exit) action()      {}
 
+// Contest tells the agents of an attempt about a fence race. The zero value means that there is none.
+type Contest struct {
+	// Open says that there is one, and Flags that flag guests decide it.
+	Open, Flags bool
+	// Ranked says that both sides know which of them gives way in a tie, and Yields that this one does.
+	Ranked, Yields bool
+}
+
 // DeviceResult is what one fence device has done in an attempt.
 type DeviceResult struct {
 	// Method and Device count from 0, as in log lines "dev M.D".
@@ -105,4 +117,6 @@ type Result struct {
 	// Linked says, after a StatusOnly attempt, that corosync has a network link to the node, although that
 	// is not a member.
 	Linked bool
+	// LogonOwed says that the attempt goes on to switch the node on. LogonEnded follows.
+	LogonOwed bool
 }

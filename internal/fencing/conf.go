@@ -25,6 +25,8 @@ type Config struct {
 	// TwoNode says that one vote is enough in a cluster of two nodes, so that
 	// both sides of a split are quorate.
 	TwoNode bool
+	// Quorum is the votes that a majority has, with those of a quorum disk or device among all.
+	Quorum int
 	// PostJoinDelay is the delay before fencing after a node has joined, or Forever.
 	PostJoinDelay time.Duration
 	// PostFailDelay is the delay before fencing after a node has failed, or Forever.
@@ -79,6 +81,8 @@ type Node struct {
 	// HasPowerStatus says that one of those methods is trusted to tell whether it has power. [ConfigOf] leaves it
 	// false.
 	HasPowerStatus bool
+	// MayHaveFlag says that a flag guest could decide a fence race against it. [ConfigOf] leaves it false.
+	MayHaveFlag bool
 	// NeedsPassword says that one of its fence devices is sent a password.
 	NeedsPassword bool
 	// UntrustedAgent is the third-party agent that makes its failover wait for the token timeout, or "". [ConfigOf]
@@ -135,7 +139,7 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 		CleanStart: fd.CleanStart, SkipUndefined: fd.SkipUndefined, OverrideTime: fd.OverrideTime,
 		RetryMax:   fd.RetryMax,
 		CheckDelay: fd.CheckDelay, RaceDelay: fd.RaceDelay, Token: c.Totem.Token, Events: fd.Events, Prove: fd.Prove,
-		Tolerance: c.PauseTolerance(),
+		Tolerance: c.PauseTolerance(), Quorum: max(c.ExpectedVotes(), c.NodeVotes()+c.DeviceVotes())/2 + 1,
 	}
 	if c.Quorumd != nil {
 		// The votes of a quorum disk expire unless qdiskd renews them. A pause may begin just before they do, because

@@ -25,7 +25,7 @@ func TestConfigOf(t *testing.T) {
 	want := Config{
 		Nodes: []Node{{ID: 1, Name: "A", Votes: 1},
 			{ID: 2, Name: "B", Delay: 4 * time.Second, HasMethods: true, Votes: 1}},
-		TwoNode: true, PostJoinDelay: 20 * time.Second, PostFailDelay: 2 * time.Second, CleanStart: true,
+		TwoNode: true, Quorum: 2, PostJoinDelay: 20 * time.Second, PostFailDelay: 2 * time.Second, CleanStart: true,
 		SkipUndefined: true,
 		OverrideTime:  5 * time.Second, RetryMax: 90 * time.Second, CheckDelay: 5 * time.Second, Race: RaceServices,
 		RaceDelay: 9 * time.Second,

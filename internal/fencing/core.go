@@ -59,8 +59,10 @@ type Core struct {
 	prover      *prover            // tracks the proofs, which are tests that a node could be fenced
 	identifier  *identifier        // tells the group which machine this node is
 	relocations *relocationTracker // knows which nodes their hypervisor is moving
+	logons      *logons            // switches on the nodes that fencing has left off
 	early       *earlyFencer       // acts on a hypervisor's report of a failure, before the ring has changed
 	race        *raceInput         // holds this node's input for deciding which side of a split fences first
+	flags       *flagKeeper        // tests this node's flag guest, with which z/VM decides that instead
 	joiner      *joiner            // joins and leaves the fence domain
 	rejoiner    *rejoiner          // has this node readmitted after it was cut off
 	manual      *manualFencing     // passes on what fence_node and fence_ack_manual report
@@ -83,12 +85,14 @@ func New(cfg Config, self cluster.Member) *Core {
 	c.prover = &prover{link: lk, attempts: map[cluster.NodeID]proofAttempt{}, doubts: map[cluster.NodeID]api.Proof{}}
 	c.identifier = &identifier{link: lk, prover: c.prover}
 	c.relocations = &relocationTracker{link: lk, prover: c.prover}
-	c.early = &earlyFencer{link: lk, prover: c.prover, relocations: c.relocations}
+	c.logons = &logons{link: lk}
+	c.early = &earlyFencer{link: lk, prover: c.prover, relocations: c.relocations, logons: c.logons}
 	c.race = &raceInput{link: lk}
+	c.flags = &flagKeeper{link: lk, race: c.race, early: c.early}
 	c.joiner = &joiner{link: lk, race: c.race}
 	c.rejoiner = &rejoiner{link: lk}
 	c.manual = &manualFencing{link: lk}
-	c.fencer = &fencer{link: lk, relocations: c.relocations, joiner: c.joiner}
+	c.fencer = &fencer{link: lk, relocations: c.relocations, joiner: c.joiner, logons: c.logons}
 	c.logged = &domainLog{link: lk, fencer: c.fencer}
 	c.change = &changeProgress{link: lk, fencer: c.fencer, logged: c.logged}
 	c.rollCall = &rollCall{link: lk}
@@ -122,6 +126,7 @@ func (c *Core) Step(now time.Time, ev Event) []Action {
 		}
 		c.decide()
 		c.early.advance()
+		c.logons.advance()
 		c.logins.advance()
 		c.maintenance.watchClock()
 	}
@@ -153,10 +158,20 @@ func (c *Core) handleEvent(ev Event) {
 	case FenceEnded: // Each of these ignores a result that it has not asked for.
 		c.fencer.attemptEnded(ev)
 		c.early.earlyRunEnded(ev)
-		c.early.switchOnEnded(ev)
+		c.logons.tryEnded(ev)
 		c.fencer.victimProbed(ev)
 	case OrderDue:
-		c.fencer.orderDue(ev)
+		if !c.early.orderDue(ev) {
+			c.fencer.orderDue(ev)
+		}
+	case Witnessed:
+		c.early.takeWitnesses(ev)
+	case LogonEnded:
+		c.logons.logonEnded(ev)
+	case OwedLogons:
+		c.logons.load(ev)
+	case FlagTested:
+		c.flags.tested(ev.Result)
 	case DLMFound:
 		c.rejoiner.takeDLM(ev)
 	case Vote:
@@ -236,6 +251,7 @@ func (c *Core) decide() {
 	}
 	c.maintenance.shareDecision()
 	c.identifier.advance() // What is on the disk reaches the state before this node can become the master.
+	c.flags.advance()
 	c.joiner.advance()
 	c.manual.sendExternalFences()
 	c.change.advance()

@@ -649,12 +649,12 @@ func TestCore_Versions(t *testing.T) {
 	}
 	// A replica's command: 18 bytes before its version, 16 of history, then ours.
 	const begin = 18 + 1 + 16
-	if len(sent) <= begin || sent[begin] != 5 {
-		t.Fatalf("%x is not a command of version 5", sent)
+	if len(sent) <= begin || sent[begin] != 6 {
+		t.Fatalf("%x is not a command of version 6", sent)
 	}
 	sent[begin] = 9
 	s.engine(cluster.Message{From: cluster.Member{Node: 2, Instance: 2}, Payload: sent})
-	if len(s.log) != 1 || !strings.Contains(s.log[0], "uses version 9, and this one supports 4 to 5") {
+	if len(s.log) != 1 || !strings.Contains(s.log[0], "uses version 9, and this one supports 4 to 6") {
 		t.Errorf("%q", s.log)
 	}
 	var errs []error
@@ -690,8 +690,8 @@ func TestCore_Versions(t *testing.T) {
 	}
 	// Behind the history and the members of the replica.
 	at := 1 + 8 + 4 + 16*int(snapshot[12]) + 4 + 16*2
-	if snapshot[at] != 5 {
-		t.Fatalf("%x at %d is not a state of version 5", snapshot, at)
+	if snapshot[at] != 6 {
+		t.Fatalf("%x at %d is not a state of version 6", snapshot, at)
 	}
 	snapshot[at] = 9
 	for _, a := range j.core.Step(j.now, fencing.Cluster{Event: cluster.Message{From: s.self, Payload: snapshot}}) {

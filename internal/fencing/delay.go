@@ -141,6 +141,11 @@ func (fc *fencer) release(j *job, end time.Time) {
 // base is the end of the delays, from which the turns of a fence race count. A victim that a probe has found off has
 // no delay left. One whose fence daemon may be restarting gets the time for that.
 func (fc *fencer) awaitRelease(j *job) (base time.Time, over bool) {
+	if j.suspended && !fc.inMaintenance() {
+		// The turns of a fence race begin anew. Otherwise the mode could end in one of the side that is to lose.
+		j.suspended, j.releasedAt = false, later(j.releasedAt, fc.now.Add(fc.configuredNode(j.node).Delay))
+	}
+	j.suspended = fc.cfg.TwoNode && fc.inMaintenance()
 	base = j.releasedAt
 	if j.victimIsOff() {
 		base = fc.now

@@ -83,6 +83,9 @@ func (m *stateMachine) Apply(from cluster.Member, b []byte) {
 	if cmd.Kind == kindFenceIssued {
 		c.fencer.issuedReturned(cmd.Node)
 	}
+	if from == c.self && cmd.Kind == kindLogonDone {
+		c.sent.logonDone = false
+	}
 	released := wasVictim && c.state.victim(cmd.Node) == nil
 	if cmd.Kind == kindReadmit && released {
 		c.rejoiner.readmitted(cmd.Node)

@@ -33,9 +33,11 @@
 //	prover             prove.go       the proof that fencing would work, before it is needed
 //	identifier         identity.go    what each node says that it is, and which devices have wrongly called it off
 //	relocationTracker  relocation.go  which nodes their hypervisor is moving
+//	logons             logon.go       switches on the nodes that fencing has left off
 //	earlyFencer        early.go       acts on a hypervisor's report before corosync sees a failure; silence.go asks
-//	                                  the hypervisor about a member that misses heartbeats
+//	                                  the hypervisor about a member that misses heartbeats, and timeout.go fences it
 //	raceInput          race.go        what decides which side of a split fences first
+//	flagKeeper         flag.go        tests the flag guest with which z/VM decides that instead
 //	joiner             join.go        unfences this node, joins and leaves the domain
 //	rejoiner           rejoin.go      offers to rejoin after a split; the file also has the master's part
 //	manualFencing      manual.go      fence_ack_manual and fence_node
@@ -76,7 +78,8 @@
 // # Fence races
 //
 // If a cluster of two nodes splits, both sides are quorate and would fence each
-// other. With a policy (fence_race in fence_daemon) one side wins and fences at
+// other. If z/VM has flag guests for both, those decide (flag.go), and the policy
+// only gives one side a head start. Otherwise, with a policy (fence_race in fence_daemon) one side wins and fences at
 // once; the other one waits its turn:
 //
 //	turn = token + off time + the longest delay of a node

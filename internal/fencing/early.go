@@ -16,7 +16,8 @@ import (
 //  1. A voter, such as a hypervisor's watcher, reports a member. That member becomes a suspect.
 //  2. This node sends echoes, messages to itself through the ring. If they come back, the suspect still passes the
 //     token on, and the report is refuted. If they do not within stallTime, the ring has stalled.
-//  3. If the report says that the node has failed but is still on, one node switches it off.
+//  3. If the report says that the node has failed but is still on, one node switches it off. So it does if the
+//     node stays silent for the token timeout (timeout.go).
 //  4. The suspect is proven off when its fence devices say "off", the ring has stalled, and the others keep quorum.
 //
 // Nothing changes in the fence domain: the node becomes a victim as usual when corosync has noticed, and is switched
@@ -38,10 +39,6 @@ const (
 	// maxStatusChecks is how often the devices are asked after a report, statusCheckPause apart. Our choice.
 	maxStatusChecks  = 3
 	statusCheckPause = 250 * time.Millisecond
-	// maxSwitchOns is how often a node is switched on again, switchOnPause apart. Our choice:
-	// long enough for SMAPI to restart.
-	maxSwitchOns  = 10
-	switchOnPause = 30 * time.Second
 )
 
 // Vote is the event of a voter's report about a node. It is not a vote of quorum: see api.VoteVerb.
@@ -74,6 +71,7 @@ type earlyFencer struct {
 	*link
 	prover      *prover
 	relocations *relocationTracker
+	logons      *logons
 
 	// watchedUntil is how long a voter has promised to report this node's failure. It is zero if none has.
 	watchedUntil time.Time
@@ -88,20 +86,10 @@ type earlyFencer struct {
 	suspects   []*suspect
 	// leftOff are the nodes that this node has tried to switch off in the ring.
 	leftOff []cluster.NodeID
-	// switchOns are the nodes of an earlier ring that must still be switched on.
-	switchOns []*switchOn
 	// echoesSent counts the messages that this node has sent to see whether the ring still turns.
 	echoesSent int
 	// echoesReturned counts those that have come back. It is echoesSent, or one less.
 	echoesReturned int
-}
-
-// switchOn is a node that was switched off early, and that the cluster needs for quorum.
-type switchOn struct {
-	node    cluster.NodeID
-	run     int // It is 0 between two tries.
-	tries   int
-	retryAt time.Time
 }
 
 // suspect is a member that a voter has reported, or that has missed heartbeats.
@@ -117,6 +105,8 @@ type suspect struct {
 	aliveAt time.Time
 	// probes are the questions about a silent node.
 	probes probeSeries
+	// timeout is its fencing, if the silence lasts.
+	timeout timeout
 	// refutedBy is the value of echoesReturned that shows that the node passes the token on.
 	refutedBy int
 	// stallAt is when the ring counts as stalled, unless an echo has refuted the report.
@@ -204,6 +194,7 @@ func (ef *earlyFencer) addSuspect(v Vote) {
 	if v.Verb == VoteSilent {
 		// An "off" can be believed only from devices that have lately called this running node "on".
 		s.silent = ef.statusIsProven(v.Node)
+		s.timeout.silentFor, s.timeout.reportedAt = v.SilentFor, ef.now
 		return
 	}
 	if s.voter == "" {
@@ -244,6 +235,7 @@ func (ef *earlyFencer) advance() {
 		ef.checkSuspect(s)
 		if s.stalled && quorate {
 			ef.actOnReport(s)
+			ef.advanceTimeout(s)
 			ef.probeSilent(s)
 		} else if s.stalled && !s.quorumLogged {
 			s.quorumLogged = true
@@ -290,7 +282,9 @@ func (ef *earlyFencer) dropSuspects() {
 		}
 		if !over {
 			ef.refute(s)
+			ef.cancelRun(&s.timeout.run)
 		}
+		ef.leaveTimeout(s)
 		ef.cancelRun(&s.offRun)
 		ef.forgetAnswers(s)
 		ef.revision++
@@ -317,50 +311,11 @@ func (ef *earlyFencer) switchOnAgain() {
 		return
 	}
 	for _, id := range ef.leftOff {
-		ef.switchOns = append(ef.switchOns, &switchOn{node: id})
+		if !ef.engine.quorate() {
+			ef.logons.owe(owedLogon{node: id, forQuorum: true})
+		}
 	}
 	ef.leftOff = nil
-	ef.switchOns = slices.DeleteFunc(ef.switchOns, func(s *switchOn) bool {
-		return ef.engine.quorate() || ef.engine.has(s.node)
-	})
-	for _, s := range ef.switchOns {
-		if s.run != 0 {
-			continue
-		}
-		switch {
-		case ef.now.Before(s.retryAt):
-			ef.wakeAt(s.retryAt)
-		default:
-			ef.log(slog.LevelWarn, "switching %s on again: the cluster has lost quorum", ef.nodeName(s.node))
-			s.run = ef.newRun()
-			s.tries++
-			ef.do(Fence{
-				Run: s.run, Node: s.node, Name: ef.nodeName(s.node), Attempt: s.tries, Early: true, SwitchOn: true,
-			})
-		}
-	}
-}
-
-// switchOnEnded takes the end of a run of switchOnAgain.
-func (ef *earlyFencer) switchOnEnded(ev FenceEnded) {
-	var remaining []*switchOn
-	for _, s := range ef.switchOns {
-		// Without entries no agent has run: the node's fence methods only switch off, and so the node is to stay off.
-		done := ev.Result.OK || len(ev.Result.Entries) == 0
-		switch {
-		case s.run != ev.Run:
-			remaining = append(remaining, s)
-		case done:
-			continue
-		case s.tries == maxSwitchOns:
-			ef.log(slog.LevelError, "cannot switch %s on (%s); switch it on by hand",
-				ef.nodeName(s.node), lastFault(ev.Result))
-		default:
-			s.run, s.retryAt = 0, ef.now.Add(switchOnPause)
-			remaining = append(remaining, s)
-		}
-	}
-	ef.switchOns = remaining
 }
 
 // quorateWithoutSuspects reports whether the cluster would keep quorum if all suspects were off.
@@ -418,21 +373,26 @@ func (ef *earlyFencer) actOnReport(s *suspect) {
 		ef.log(slog.LevelInfo, "%s is off; its services need not wait for the token timeout", ef.nodeName(s.node))
 	case ef.maySwitchOff(s):
 		ef.log(slog.LevelInfo, "switching %s off without waiting for the token timeout", ef.nodeName(s.node))
-		ef.reportEarly(api.EventSwitchedOff, s.node, ef.nodeName(ef.self.Node), "")
+		ef.noteEarlyOrder(s)
 		s.offTried = true
 		s.offRun = ef.startEarlyRun(s, switchOff)
-		ef.leftOff = append(ef.leftOff, s.node)
-		ef.lastOrderAt = ef.now
-		if m := ef.state.member(s.node); m != nil {
-			ef.noteOrder(cluster.Member{Node: m.Node, Instance: m.Instance})
-		}
+	}
+}
+
+// noteEarlyOrder records that this node is switching a suspect off.
+func (ef *earlyFencer) noteEarlyOrder(s *suspect) {
+	ef.reportEarly(api.EventSwitchedOff, s.node, ef.nodeName(ef.self.Node), "")
+	ef.leftOff = append(ef.leftOff, s.node)
+	ef.lastOrderAt = ef.now
+	if m := ef.state.member(s.node); m != nil {
+		ef.noteOrder(cluster.Member{Node: m.Node, Instance: m.Instance})
 	}
 }
 
 // maySwitchOff reports whether this node is to switch a suspect off before the token timeout.
 func (ef *earlyFencer) maySwitchOff(s *suspect) bool {
 	failedButOn := s.failed && s.offAt.IsZero()
-	if !failedButOn || s.offTried {
+	if !failedButOn || s.offTried || s.timeout.ordered {
 		return false
 	}
 	if ef.cfg.PostFailDelay != 0 {
@@ -474,6 +434,8 @@ func (ef *earlyFencer) earlyRunEnded(ev FenceEnded) {
 		switch ev.Run {
 		case s.offRun:
 			ef.switchOffEnded(s, ev.Result)
+		case s.timeout.run:
+			ef.timeoutEnded(s, ev.Result)
 		case s.statusRun:
 			ef.statusCheckEnded(s, ev.Result)
 		}

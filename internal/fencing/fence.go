@@ -34,6 +34,7 @@ type fencer struct {
 	*link
 	relocations *relocationTracker
 	joiner      *joiner
+	logons      *logons
 
 	// jobs has one job for each victim, sorted by node ID.
 	jobs []*job
@@ -68,6 +69,8 @@ type job struct {
 	graceUntil time.Time
 	// lead is how much later an unsettled side of a fence race is released. The later turns of both count from then.
 	lead time.Duration
+	// suspended says that maintenance mode has held a fence race up, so that releasedAt must be set again.
+	suspended bool
 
 	// probes ask whether the victim is off, while the next attempt waits for a fence race.
 	probes probeSeries
@@ -84,6 +87,12 @@ type job struct {
 	permitAt time.Time
 	// reached says that the fence device had just answered when the attempt last asked for a permit.
 	reached bool
+	// contest is what the agents of that attempt know of a fence race.
+	contest Contest
+	// won says that the fence device had decided the race for this side when the attempt last asked for a permit.
+	won bool
+	// leavesOff says that the attempt has begun as an early one, and so does not switch the node on again.
+	leavesOff bool
 	// raceOver says that the attempt need not wait for a turn of a fence race: a probe has found the victim off, or
 	// the victim is in this ring again and its engine was told to end.
 	raceOver bool
@@ -105,6 +114,8 @@ type job struct {
 	foreignUntil time.Time
 	// success is the operation that ends the victim, or nil.
 	success *api.FenceOp
+	// logonOwed says that it has left the node to be switched on.
+	logonOwed bool
 
 	// sentDone says that success was sent to the group.
 	sentDone bool
@@ -172,6 +183,10 @@ func (fc *fencer) updateJobs() {
 				j.mayHitUntil = fc.runTime().Add(fc.cfg.lateOffLimit())
 				j.foreignUntil = j.mayHitUntil
 			}
+			fc.adoptOpenOrder(j, v)
+			if !j.statusOnly {
+				fc.logons.forget(v.Node) // A logon could come between this fencing's order and its proof.
+			}
 			fc.jobs = append(fc.jobs, j)
 		}
 	}
@@ -218,6 +233,7 @@ func (fc *fencer) advanceJob(j *job) {
 			fc.log(slog.LevelDebug, "send_victim_done cg %d flags 2 victim nodeid %d", fc.state.ChangeSeq, j.node)
 			fc.send(command{
 				Kind: kindVictimDone, Node: j.node, FailureID: j.failureID, How: j.success.How, Op: *j.success,
+				LogonOwed: j.logonOwed,
 			})
 		}
 		return
@@ -271,7 +287,7 @@ func (fc *fencer) advanceAttempt(j *job, v *victim, delaysEndAt time.Time) {
 		}
 		return
 	}
-	due, at := fc.nextTurn(j, v, delaysEndAt)
+	due, at := fc.nextStart(j, v, delaysEndAt)
 	if !due && !killed { // A node in this ring is in no race, and its services are stopping now.
 		fc.logRaceWait(j, v, at)
 		fc.wakeAt(at)
@@ -279,12 +295,12 @@ func (fc *fencer) advanceAttempt(j *job, v *victim, delaysEndAt time.Time) {
 	}
 	earlierAgentRuns := slices.ContainsFunc(fc.detached, func(o *job) bool { return o.node == j.node })
 	if !earlierAgentRuns {
-		fc.beginAttempt(j)
+		fc.beginAttempt(j, fc.contest(j, v))
 	}
 }
 
 // beginAttempt asks the daemon to fence a victim.
-func (fc *fencer) beginAttempt(j *job) {
+func (fc *fencer) beginAttempt(j *job, contest Contest) {
 	name := fc.nodeName(j.node)
 	// A probe has begun, and none has ended yet.
 	unanswered := j.probes.count > 0 && j.probes.last == 0
@@ -294,6 +310,7 @@ func (fc *fencer) beginAttempt(j *job) {
 	fc.dropProbes(j)
 	j.attempt++
 	j.running, j.run, j.startedAt, j.ordered = true, fc.newRun(), fc.now, false
+	j.contest, j.leavesOff, fc.flagUsed = contest, false, fc.flagUsed || contest.Flags
 	fc.revision++
 	switch {
 	case j.attempt <= loggedRetries:
@@ -305,12 +322,13 @@ func (fc *fencer) beginAttempt(j *job) {
 	}
 	// The agent must not switch the node on while an order of the previous master could still switch it off.
 	openOff := max(j.foreignUntil.Sub(fc.runTime()), 0)
-	fc.do(Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt, OpenOff: openOff})
+	fc.do(Fence{Run: j.run, Node: j.node, Name: name, Attempt: j.attempt, OpenOff: openOff, Contest: contest})
 }
 
 // attemptEnded takes the result of an attempt.
 func (fc *fencer) attemptEnded(ev FenceEnded) {
 	fc.detached = slices.DeleteFunc(fc.detached, func(j *job) bool { return j.run == ev.Run })
+	fc.forgetOpenOrder(ev.Run)
 	i := slices.IndexFunc(fc.jobs, func(j *job) bool { return j.running && j.run == ev.Run })
 	if i < 0 {
 		return
@@ -339,7 +357,10 @@ func (fc *fencer) attemptEnded(ev FenceEnded) {
 	fc.logResult(j, ev.Result)
 	if ev.Result.OK {
 		op.How = api.HowAgent
-		j.success = &op
+		j.success, j.logonOwed = &op, ev.Result.LogonOwed || j.leavesOff
+		if j.logonOwed {
+			fc.logons.owe(owedLogon{node: j.node, underWay: !j.leavesOff})
+		}
 		return
 	}
 	if j.ordered && fc.now.Sub(j.startedAt) >= fc.cfg.OffTime {

@@ -196,17 +196,15 @@ func TestDelay_FenceCheck(t *testing.T) {
 
 func TestDelay_MaintenanceMode(t *testing.T) {
 	t.Parallel()
-	for d, want := range map[time.Duration]time.Duration{
-		4 * time.Second: 4 * time.Second, 8 * time.Second: 24 * time.Second,
-	} {
-		r := newRig(t, 2, byLowest) // a turn lasts 12 s, and attempts begin in its first half
+	for _, d := range []time.Duration{4 * time.Second, 8 * time.Second} {
+		r := newRig(t, 2, byLowest) // A turn lasts 12 s, and the first one begins when the mode ends.
 		until := r.now.Add(d)
 		r.tell(1, SetMaintenance{Until: until, By: "root"})
 		if in := r.core(1).Info(); !in.MaintenanceUntil.Equal(until) || in.MaintenanceBy != "root" {
 			t.Errorf("%+v", in)
 		}
 		r.fail(2)
-		r.after(want, "1: fence 2")
+		r.after(d, "1: fence 2")
 		r.wantLog(0, "the other side goes first")
 		if in := r.core(1).Info(); in.MaintenanceBy != "" {
 			t.Errorf("%+v", in)

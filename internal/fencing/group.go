@@ -39,6 +39,10 @@ type link struct {
 	ordered []cluster.Member
 	// lastOrderAt is when this daemon last let an agent send an order, or zero.
 	lastOrderAt time.Time
+	// openOrders are the early attempts that have outlived their ring, until they end or a job adopts them.
+	openOrders []openOrder
+	// flagUsed says that an agent may have raised this node's flag guest since its last test.
+	flagUsed bool
 	// restarts holds what each node has last said about a restart of its fence daemon.
 	restarts map[cluster.NodeID]restartProgress
 	// idleRing is the ring in which this node's rgmanager has last ended with all services stopped, or 0.
@@ -94,9 +98,10 @@ type inFlight struct {
 	complete uint64 // kindComplete was last sent for this change.
 	idle     uint64 // kindIdle was last sent for this ring.
 
-	race       bool // kindRaceInput was sent, with the next two values.
-	weight     uint32
-	diskMaster cluster.NodeID
+	race       bool // kindRaceInput was sent, with raceValues.
+	raceValues raceValues
+
+	logonDone bool // kindLogonDone was sent, and has not come back yet.
 
 	acked        bool // kindRaceAck was sent, for ackedVersion.
 	ackedVersion uint64

@@ -33,6 +33,8 @@ type OrderDue struct {
 	Run int
 	// Reached says that the fence device has just answered. Otherwise the agent has yet to start.
 	Reached bool
+	// Won says that the fence device has decided the fence race for this side, so that the order needs no turn.
+	Won bool
 }
 
 // Permit is the action that lets an attempt send the order of its OrderDue.
@@ -58,16 +60,17 @@ func (fc *fencer) orderDue(ev OrderDue) {
 		// The attempt has no job, so it gets no permit. It may be a detached one: its node came back just as an order
 		// went out, and the agent was left running to switch the node on again.
 		fc.detached = slices.DeleteFunc(fc.detached, func(j *job) bool { return j.run == ev.Run })
+		fc.forgetOpenOrder(ev.Run)
 		fc.do(Cancel{ev.Run})
 		return
 	}
 	j, v := fc.jobs[i], fc.state.victim(fc.jobs[i].node)
-	j.reached = ev.Reached
+	j.reached, j.won = ev.Reached, ev.Won
 	switch {
 	case !j.ordered:
 		j.permitAt = fc.now
 		// If the device answers only after a delay, the network may have been down, and the victim may be alive.
-		late := j.deviceWasSilent || fc.now.Sub(j.startedAt) > promptLimit
+		late := j.deviceWasSilent || fc.now.Sub(j.startedAt) > time.Duration(j.contest.calls())*promptLimit
 		networkMayBeBack := ev.Reached && late
 		if networkMayBeBack && fc.mayStillMerge(v) {
 			j.mergedBy = cmp.Or(j.mergedBy, fc.now.Add(mergeTime))
@@ -124,7 +127,7 @@ func (fc *fencer) reviewOrder(j *job, v *victim) {
 // race, the attempt waits for a turn of this side. base is the end of the victim's delays.
 func (fc *fencer) grantPermit(j *job, v *victim, base time.Time) {
 	inTurn, nextTurn := fc.nextTurn(j, v, base)
-	racing := !j.raceOver && !fc.engine.has(j.node)
+	racing := !j.raceOver && !j.won && !fc.engine.has(j.node)
 	switch {
 	case !j.awaitsPermit():
 		// An order was permitted, but the state does not say so. The kindFenceIssued is still on its way, or a change

@@ -7,11 +7,13 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // This file decides fence races. If both sides of a split have quorum, as with two nodes, each would fence the other.
-// So the sides take turns. A policy says which side wins, from input that was replicated before the split. That input
+// So the sides take turns, unless flag guests decide (flag.go).
+// A policy says which side wins, from input that was replicated before the split. That input
 // is settled if all members had confirmed it. The rank of a side is the number of turns that it waits for its first
 // attempt. See "Fence races" in the package comment.
 //
@@ -77,6 +79,9 @@ const (
 	defaultToken   = 10 * time.Second // It is cman's default.
 	defaultOffTime = 5 * time.Second  // Our choice: the agent, SMAPI and a forced logoff take 1 to 2 s.
 )
+
+// askLead is how long before its turn an attempt begins that has to ask z/VM first. Our choice: three calls.
+const askLead = 1500 * time.Millisecond
 
 // Turn returns how long the turn of one side of a race lasts. The configuration must have its defaults.
 func (c *Config) Turn() time.Duration {
@@ -149,20 +154,27 @@ func (c *Config) mayStart(v *victim, base time.Time, lead time.Duration, now tim
 // has reported. A race is decided only by the values in the state, which both sides had before the split.
 type raceInput struct {
 	*link
-
-	weight     uint32         // It is the weight of this node's services.
-	diskMaster cluster.NodeID // It is the master of the quorum disk, or 0.
+	raceValues
 }
+
+// raceValues are the input of one node.
+type raceValues struct {
+	weight     uint32         // It is the weight of the node's services.
+	diskMaster cluster.NodeID // It is the master of the quorum disk, or 0.
+	hasFlag    bool           // The node's flag guest can decide the race.
+}
+
+func (m *member) raceValues() raceValues { return raceValues{m.Weight, m.DiskMaster, m.HasFlag} }
 
 // share sends this node's input to fence races, and confirms that of the others. mine is this node's entry in the
 // replicated state. ri.sent remembers what is on its way to the group, so that nothing is sent twice.
 func (ri *raceInput) share(mine *member) {
-	sameAsSent := ri.sent.weight == ri.weight && ri.sent.diskMaster == ri.diskMaster
-	if mine.Weight == ri.weight && mine.DiskMaster == ri.diskMaster {
+	sameAsSent := ri.sent.race && ri.sent.raceValues == ri.raceValues
+	if mine.raceValues() == ri.raceValues {
 		ri.sent.race = false
-	} else if !ri.sent.race || !sameAsSent {
-		ri.sent.race, ri.sent.weight, ri.sent.diskMaster = true, ri.weight, ri.diskMaster
-		ri.send(command{Kind: kindRaceInput, Weight: ri.weight, DiskMaster: ri.diskMaster})
+	} else if !sameAsSent {
+		ri.sent.race, ri.sent.raceValues = true, ri.raceValues
+		ri.send(command{Kind: kindRaceInput, Weight: ri.weight, DiskMaster: ri.diskMaster, HasFlag: ri.hasFlag})
 	}
 	ackIsSent := ri.sent.acked && ri.sent.ackedVersion == ri.state.RaceVersion
 	if mine.AckedRaceVersion != ri.state.RaceVersion && !ackIsSent {
@@ -184,11 +196,56 @@ func (fc *fencer) nextTurn(j *job, v *victim, base time.Time) (due bool, at time
 	return due, at
 }
 
-// racing reports whether the first attempt at a node that has failed is still to come, in a cluster where that node
-// may have quorum too.
+// nextStart is nextTurn for the start of an attempt, whose orders wait for their permits. With flag guests, no turn is
+// needed. Without them, an agent for z/VM starts in time to ask whether this node is being logged off.
+func (fc *fencer) nextStart(j *job, v *victim, base time.Time) (due bool, at time.Time) {
+	due, at = fc.nextTurn(j, v, base)
+	switch contest := fc.contest(j, v); {
+	case due:
+		return true, at
+	case contest.Flags:
+		at = base.Add(time.Duration(phrase.Bit(fc.cfg.rank(v) > 0)) * flagHeadStart)
+	case contest.Open:
+		at = later(base, at.Add(-askLead))
+	}
+	at = later(at, j.retryAt)
+	return !fc.now.Before(at), at
+}
+
+// contest returns what the agents of the next attempt must know of a fence race. Only z/VM can help with one. The
+// side that goes first has nothing to ask in its first turn.
+func (fc *fencer) contest(j *job, v *victim) Contest {
+	isPair := len(fc.cfg.Nodes) == 2 && fc.configuredNode(j.node).Hypervisor == config.ZVM
+	isOver := fc.engine.has(j.node) || j.victimIsOff()
+	goesFirst := !v.RaceFlags && fc.cfg.rank(v) == 0 && j.attempt == 0
+	if !isPair || !fc.cfg.isRace(v) || isOver || goesFirst {
+		return Contest{}
+	}
+	return fc.cfg.contest(v)
+}
+
+// contest returns the Contest of a race against a victim. Only sides that are settled know each other's rank.
+func (c *Config) contest(v *victim) Contest {
+	return Contest{Open: true, Flags: v.RaceFlags, Ranked: v.RaceSettled, Yields: c.rank(v) == 1}
+}
+
+// calls returns how many calls to its device an agent makes at most before its first order, if nothing is in the way.
+func (c Contest) calls() int {
+	switch {
+	case c.Flags:
+		return 5
+	case c.Open:
+		return 3
+	}
+	return 1
+}
+
+// racing reports whether this node has yet to win against a node that has failed, or to try that, in a cluster where
+// that node may have quorum too.
 func (fc *fencer) racing() bool {
 	return fc.cfg.TwoNode && !fc.inMaintenance() && slices.ContainsFunc(fc.jobs, func(j *job) bool {
-		return !j.statusOnly && j.attempt == 0 && !fc.engine.has(j.node)
+		contends := j.attempt == 1 && j.running && j.contest.Open && !j.ordered
+		return !j.statusOnly && (j.attempt == 0 || contends) && !fc.engine.has(j.node)
 	})
 }
 

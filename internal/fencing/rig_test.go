@@ -38,6 +38,8 @@ type rig struct {
 	open  map[*Core]bool // the FIFO of fence_ack_manual
 	// refusals is what a node has last saved.
 	refusals Refusals
+	// owed are the logons that a node has last saved.
+	owed []cluster.NodeID
 	// lastFence is the newest Fence action of any core.
 	lastFence Fence
 	// disk is what new daemons read from their disks before they join.
@@ -171,6 +173,9 @@ func (r *rig) act(c *Core, a Action) {
 		}
 		line += "find DLM"
 	case MaintenanceDecision:
+		return
+	case OwedLogons:
+		r.owed = a.Nodes
 		return
 	case Refusals:
 		r.refusals = a

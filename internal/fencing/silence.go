@@ -11,8 +11,8 @@ import (
 
 // Unless a hypervisor reports it, the first sign of a failure is that a member misses heartbeats. That member becomes
 // a "suspect", and a "probe" asks its fence devices for its power status. The answer "off" lets its services be taken
-// over before corosync's token timeout (early.go), and "on" changes nothing. Silence alone never has a node switched
-// off, because it may only be paused.
+// over before corosync's token timeout (early.go), and "on" changes nothing. A silent node may only be paused, so it is
+// not switched off before that timeout has ended (timeout.go).
 //
 // A "proof" is the last test of a node's fence devices. A "voter" is a program that reports failed nodes.
 
@@ -22,6 +22,9 @@ const (
 	// off seconds later, and six probes cover a token timeout of 10 s.
 	maxProbes  = 6
 	probePause = 250 * time.Millisecond
+	// quickProbes are added, without a doubling, when another node is switching the suspect off. Our choice: they cover
+	// a logoff of 6 s.
+	quickProbes = 8
 	// silenceBudget is how many probes of silent members this node makes in budgetPeriod. Our choice: a hypervisor
 	// that pauses its guests all the time is overloaded already.
 	silenceBudget = 30
@@ -47,12 +50,21 @@ type probeSeries struct {
 	nextAt time.Time
 	// last is the last answer: api.CodeStatusOn, api.CodeStatusOff, api.CodeStatusError, or 0 before the first.
 	last api.FenceCode
+	// quick is 0, or quickProbes once the node is expected to go off.
+	quick int
+}
+
+// expectOff begins the series again, with short pauses, because another node is switching its node off.
+func (p *probeSeries) expectOff() {
+	if p.quick == 0 && p.last == api.CodeStatusOn {
+		p.quick, p.count, p.nextAt = quickProbes, 1, time.Time{}
+	}
 }
 
 // open reports whether another probe may follow. The devices are asked again only after the answer "on". A probe that
 // has failed is not repeated, because its password may be wrong, and more tries could lock the account.
 func (p *probeSeries) open() bool {
-	if p.run != 0 || p.count >= maxProbes {
+	if p.run != 0 || p.count >= maxProbes+p.quick {
 		return false
 	}
 	return p.last == 0 || p.last == api.CodeStatusOn
@@ -63,7 +75,7 @@ func (p *probeSeries) takeResult(now time.Time, ev FenceEnded) bool {
 	if p.run != ev.Run {
 		return false
 	}
-	p.run, p.nextAt = 0, now.Add(probePause<<(p.count-1))
+	p.run, p.nextAt = 0, now.Add(probePause<<max(p.count-1-p.quick, 0))
 	switch {
 	case ev.Result.OK: // A status run succeeds only if the node is off.
 		p.last = api.CodeStatusOff
@@ -138,7 +150,7 @@ func (ef *earlyFencer) probeSilent(s *suspect) {
 		return
 	}
 	// If a voter has reported the node too, the agents that run for that report tell as much as a probe would.
-	agentRuns := s.statusRun != 0 || s.offRun != 0
+	agentRuns := s.statusRun != 0 || s.offRun != 0 || s.timeout.run != 0 && s.timeout.ordered
 	checksFollow := !s.offAt.IsZero() && s.checks < maxStatusChecks
 	if agentRuns || checksFollow {
 		return
@@ -150,7 +162,7 @@ func (ef *earlyFencer) probeSilent(s *suspect) {
 	// If a probe needs a password, only a few members may make it, so that a wrong one cannot lock the account.
 	allowed := ef.mayProbe(s.node) && ef.budget.spend(ef.now)
 	if !allowed {
-		s.probes.count = maxProbes // This ends the series, so the message appears only once.
+		s.probes.count = maxProbes + quickProbes // This ends the series, so the message appears only once.
 		ef.log(slog.LevelInfo, "%s has missed heartbeats, but its fence devices will not be queried again now; "+
 			"waiting for the token timeout", name)
 		return
@@ -173,7 +185,7 @@ func (ef *earlyFencer) silenceProbed(s *suspect, r Result) {
 	case s.probes.last == api.CodeStatusError:
 		ef.log(slog.LevelWarn, "cannot find out whether %s is off (%s); waiting for the token timeout",
 			name, lastFault(r))
-	case s.probes.count == 1:
+	case s.probes.count == 1 && s.probes.quick == 0:
 		ef.log(slog.LevelInfo, "%s is powered on; waiting for the full token timeout", name)
 	}
 	if s.probes.last == api.CodeStatusOn {

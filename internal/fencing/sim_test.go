@@ -256,7 +256,7 @@ func (n *node) Run(a method.Start, ended func(method.Ended)) (kill func()) {
 	if a.Ticket == "" {
 		n.After(took, finish)
 	} else {
-		n.AskPermit(a.Ticket, func(granted bool) {
+		n.AskPermit(api.PermitRequest{Ticket: a.Ticket}, func(granted bool) {
 			if granted {
 				n.After(took, finish)
 			}

@@ -36,8 +36,8 @@ type state struct {
 	// JoinPending is set by a join, and cleared when the master completes the newest change. While it is set,
 	// post_join_delay applies in place of post_fail_delay.
 	JoinPending bool `cbor:"2,keyasint,omitempty"`
-	// RaceVersion numbers the input to fence races. It rises with each join, with each change of a member's weight
-	// or DiskMaster, and when JoinPending is cleared. It is at least 1 once the domain has had a member.
+	// RaceVersion numbers the input to fence races. It rises with each join, with each change of a member's weight,
+	// DiskMaster or HasFlag, and when JoinPending is cleared. It is at least 1 once the domain has had a member.
 	RaceVersion uint64 `cbor:"3,keyasint,omitempty"`
 	// Members are the nodes in the fence domain, sorted by node ID. No node is both a member and a victim.
 	Members []member `cbor:"4,keyasint,omitempty"`
@@ -88,6 +88,8 @@ type member struct {
 	Weight uint32 `cbor:"6,keyasint,omitempty"`
 	// DiskMaster is the master of the quorum disk that the member sees, as of its last kindRaceInput, or 0.
 	DiskMaster cluster.NodeID `cbor:"7,keyasint,omitempty"`
+	// HasFlag says that the member's flag guest is down and has passed its test, as of its last kindRaceInput.
+	HasFlag bool `cbor:"101,keyasint,omitempty" since:"6"`
 	// AckedRaceVersion is the newest race input that the member has confirmed with kindRaceAck. It is 0 before the
 	// first confirmation, and never exceeds state.RaceVersion.
 	AckedRaceVersion uint64 `cbor:"8,keyasint,omitempty"`
@@ -125,6 +127,8 @@ type victim struct {
 	RaceSettled bool `cbor:"9,keyasint,omitempty"`
 	// RaceWins has bit p set if the survivors win the fence race under the policy p.
 	RaceWins uint8 `cbor:"10,keyasint,omitempty"`
+	// RaceFlags says that flag guests decide the race, and not turns.
+	RaceFlags bool `cbor:"101,keyasint,omitempty" since:"6"`
 	// FenceIssued says that an agent may be switching the node off. That cannot be taken back, so the node stays a
 	// victim even if it returns. The master sets it when it permits an order, and clears it only if the node is back
 	// with a new daemon, and no attempt can take effect any longer.
@@ -174,6 +178,9 @@ type nodeRecord struct {
 	How api.FenceHow `cbor:"5,keyasint,omitempty"`
 	// EndedAt is when the last victim ended, by the clock of the command's sender. It is zero with api.HowNone.
 	EndedAt time.Time `cbor:"6,keyasint,omitzero"`
+	// LogonOwed says that fencing has left the node off, and has yet to switch it on. kindLogonDone and a new daemon of
+	// the node clear it.
+	LogonOwed bool `cbor:"100,keyasint,omitempty" since:"6"`
 }
 
 // transition is something that has happened to a node of the state.
@@ -249,7 +256,7 @@ func (s *state) endVictim(id cluster.NodeID, how api.FenceHow, by cluster.NodeID
 	s.Victims = slices.DeleteFunc(s.Victims, func(v victim) bool { return v.Node == id })
 	r := s.ensureRecord(id)
 	r.FencedBy, r.How, r.EndedAt = by, how, at
-	r.Departure = departureUnknown
+	r.Departure, r.LogonOwed = departureUnknown, false
 	if how != api.HowMember {
 		r.Departure, r.OffRing = departureOff, ring
 	}
@@ -335,7 +342,7 @@ func (s *state) addFailedMembers(failed []cluster.NodeID, v cluster.View) {
 		vi := victim{
 			Node: id, Instance: m.Instance, WasEstablished: m.Established, Reason: api.ReasonNode,
 			FailureID: s.ChangeSeq, FailRing: v.Ring.Seq, AliveRing: m.JoinRing,
-			RaceSettled: settled, RaceWins: wins,
+			RaceSettled: settled, RaceWins: wins, RaceFlags: s.flagsDecide(),
 		}
 		if slices.ContainsFunc(v.Left, func(c cluster.Change) bool {
 			return c.Node == id && c.Instance == m.Instance && c.Reason == cluster.Died
@@ -426,10 +433,12 @@ func (s *state) applyMember(self *member, from cluster.Member, v cluster.View, c
 	case kindAttemptFailed:
 		s.addToHistory(c.Op)
 	case kindRaceInput:
-		if self.Weight != c.Weight || self.DiskMaster != c.DiskMaster {
-			self.Weight, self.DiskMaster = c.Weight, c.DiskMaster
+		if self.raceValues() != (raceValues{c.Weight, c.DiskMaster, c.HasFlag}) {
+			self.Weight, self.DiskMaster, self.HasFlag = c.Weight, c.DiskMaster, c.HasFlag
 			s.RaceVersion++
 		}
+	case kindLogonDone:
+		s.ensureRecord(c.Node).LogonOwed = false
 	case kindMaintenance:
 		s.Maintenance.Until, s.Maintenance.By = c.MaintenanceUntil, c.MaintenanceBy
 		// At must rise, by at least a nanosecond, even if the sender's clock is behind.
@@ -466,6 +475,7 @@ func (s *state) applyVictim(from cluster.Member, v cluster.View, c command) {
 	case kindVictimDone:
 		s.addToHistory(c.Op)
 		s.endVictim(c.Node, c.How, from.Node, c.SentAt, max(v.Ring.Seq, x.FailRing))
+		s.ensureRecord(c.Node).LogonOwed = c.LogonOwed
 	case kindFenceIssued:
 		x.FenceIssued = c.Issued
 	case kindReadmit:
@@ -493,7 +503,8 @@ func (s *state) admitDaemon(from cluster.Member, at time.Time) bool {
 		by, _ := s.master()
 		s.endVictim(from.Node, api.HowMember, by, at, 0)
 	}
-	s.ensureRecord(from.Node).Departure = departureUnknown
+	r := s.ensureRecord(from.Node)
+	r.Departure, r.LogonOwed = departureUnknown, false
 	// If the node is still a member, its first daemon has failed, and the view that says so is on its way.
 	return s.member(from.Node) == nil
 }

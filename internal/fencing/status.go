@@ -55,6 +55,7 @@ func (rr *reporter) Info() api.FenceDomain {
 		in.Victims = append(in.Victims, v.Node)
 	}
 	in.VictimNow, in.Racing = rr.fencer.victimNow(), rr.fencer.racing()
+	in.RaceWay = rr.raceWay()
 	for _, id := range rr.knownNodes() {
 		n := api.DomainNode{
 			ID: id, Name: rr.nodeName(id), Member: rr.state.member(id) != nil, Victim: rr.state.victim(id) != nil,
@@ -65,6 +66,19 @@ func (rr *reporter) Info() api.FenceDomain {
 		in.Nodes = append(in.Nodes, n)
 	}
 	return in
+}
+
+// raceWay returns what would decide a fence race of this pair.
+func (rr *reporter) raceWay() api.RaceWay {
+	switch {
+	case !rr.cfg.TwoNode || rr.cfg.Race == RaceNone || len(rr.state.Members) < 2:
+		return ""
+	case rr.state.flagsDecide():
+		return api.RaceByFlags
+	case rr.cfg.mayUseFlags():
+		return api.RaceLacksFlags
+	}
+	return api.RaceByTurns
 }
 
 // Nodes returns every node as rgmanager sees it, sorted by id.

@@ -31,8 +31,9 @@ var (
 // group use the newest one that all of them know: what is decided must be the same
 // everywhere. docs/design.md says when there is a new one.
 const (
-	// version is the newest, and that of this release. It adds the cluster time to version 4 of release 0.3.0.
-	version = 5
+	// version is the newest, and that of this release. Version 5 adds the cluster time to version 4 of release 0.3.0,
+	// and version 6 the flag guests and the logons that are owed.
+	version = 6
 	// oldest is the oldest that this release works with.
 	oldest = 4
 )
@@ -66,6 +67,7 @@ const (
 	kindIdle                             // The sender's rgmanager has ended, and has stopped all services.
 	kindIdentity                         // The sender says what its machine is, or offers the identities on its disk.
 	kindClock                            // Only the stamp, which keeps the clocks together. It is new in version 5.
+	kindLogonDone                        // A node is no longer owed a logon. It is new in version 6.
 )
 
 // command is a message. It is sent as one byte with the version, followed by CBOR. The sender sets only the fields of
@@ -88,7 +90,8 @@ type command struct {
 	// kindStale and kindNewDaemon.
 	Ordered []cluster.Member `cbor:"55,keyasint,omitempty"`
 
-	// Node is the victim of kindVictimDone, kindOverride, kindFenceIssued, kindReadmit and kindExternal.
+	// Node is the victim of kindVictimDone, kindOverride, kindFenceIssued, kindReadmit and kindExternal, and the node
+	// of kindLogonDone.
 	Node cluster.NodeID `cbor:"5,keyasint,omitempty"`
 	// FailureID tells this failure of the victim from earlier ones. It is set in kindVictimDone, kindOverride,
 	// kindFenceIssued, kindReadmit and kindOfferRejoin.
@@ -99,6 +102,8 @@ type command struct {
 	How api.FenceHow `cbor:"8,keyasint,omitempty"`
 	// Op is the history entry of kindVictimDone and kindAttemptFailed.
 	Op api.FenceOp `cbor:"9,keyasint,omitempty"`
+	// LogonOwed says in kindVictimDone that the victim has yet to be switched on.
+	LogonOwed bool `cbor:"100,keyasint,omitempty" since:"6"`
 	// Issued says in kindFenceIssued that an agent may be switching the victim off. false takes that back.
 	Issued bool `cbor:"10,keyasint,omitempty"`
 
@@ -106,6 +111,8 @@ type command struct {
 	Weight uint32 `cbor:"11,keyasint,omitempty"`
 	// DiskMaster is the master of the quorum disk that the sender sees, in kindRaceInput.
 	DiskMaster cluster.NodeID `cbor:"12,keyasint,omitempty"`
+	// HasFlag says in kindRaceInput that the sender's flag guest can decide a race.
+	HasFlag bool `cbor:"101,keyasint,omitempty" since:"6"`
 	// RaceVersion is what kindRaceAck confirms. With 0 the command changes nothing, and serves as an echo.
 	RaceVersion uint64 `cbor:"13,keyasint,omitempty"`
 
@@ -164,7 +171,7 @@ const (
 // wireCodec returns the codec, with the limits that each decoded command and snapshot must keep.
 var wireCodec = sync.OnceValue(func() *codec.Codec {
 	return codec.New(codec.Options{MaxText: maxText, MaxList: maxOps, Rules: []codec.Rule{
-		codec.Range(kindNewDaemon, kindClock), codec.MaxLen[Identities](maxProofs),
+		codec.Range(kindNewDaemon, kindLogonDone), codec.MaxLen[Identities](maxProofs),
 		codec.MaxLen[[]namedNode](maxNodes), codec.MaxLen[[]member](maxNodes), codec.MaxLen[[]victim](maxNodes),
 		codec.MaxLen[[]nodeRecord](maxNodes), codec.MaxLen[Refusals](maxPasswords), codec.MaxLen[Proofs](maxProofs),
 		codec.MaxLen[[]api.DeviceAnswer](maxAnswers), codec.MaxLen[[]cluster.Member](maxNodes),

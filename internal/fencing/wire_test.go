@@ -139,6 +139,7 @@ func drawState(t *rapid.T) *state {
 			member{drawID(t, "id"), rapid.Uint32().Draw(t, "instance"), rapid.Bool().Draw(t, "complete"),
 				rapid.Uint64().Draw(t, "started"),
 				rapid.Uint64().Draw(t, "ring"), rapid.Uint32().Draw(t, "weight"), drawID(t, "disk"),
+				rapid.Bool().Draw(t, "flag"),
 				rapid.Uint64().Draw(t, "known"), rapid.Bool().Draw(t, "unresponsive"), rapid.Uint64().Draw(t, "idle")})
 	}
 	for range few.Draw(t, "victims") {
@@ -148,6 +149,7 @@ func drawState(t *rapid.T) *state {
 				api.ReasonNode, rapid.Uint64().Draw(t, "fate"), rapid.Uint64().Draw(t, "ring"),
 				rapid.Uint64().Draw(t, "incarnation"),
 				rapid.Bool().Draw(t, "settled"), uint8(rapid.IntRange(0, 15).Draw(t, "wins")),
+				rapid.Bool().Draw(t, "flags"),
 				rapid.Bool().Draw(t, "shot"), rapid.Bool().Draw(t, "barred"), rapid.Bool().Draw(t, "master lost"),
 				rapid.Bool().Draw(t, "offered")})
 	}
@@ -155,7 +157,7 @@ func drawState(t *rapid.T) *state {
 		s.Records = append(s.Records,
 			nodeRecord{drawID(t, "id"), departureOff, rapid.Uint64().Draw(t, "off"), drawID(t, "master"),
 				api.HowMember,
-				drawTime(t, "time")})
+				drawTime(t, "time"), rapid.Bool().Draw(t, "logon")})
 	}
 	for range few.Draw(t, "history") {
 		s.History = append(s.History, drawOp(t))
@@ -223,7 +225,7 @@ func TestWire_Refusals(t *testing.T) {
 		{[]byte{version + 1, 1}, ErrVersion},
 		{[]byte{oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
-		{command{Kind: kindClock + 1, Node: 2}.encode(), ErrBadMessage},
+		{command{Kind: kindLogonDone + 1, Node: 2}.encode(), ErrBadMessage},
 	} {
 		if _, err := decodeCommand(tc.message); !errors.Is(err, tc.want) {
 			t.Errorf("the command %x gives %v", tc.message, err)

@@ -276,6 +276,10 @@ func (d *fencedProcess) checkEarlyAttempt(a fencing.Fence) {
 	if a.StatusOnly || a.SwitchOn { // These switch nothing off.
 		return
 	}
+	if a.Silent { // Its order needs a permit, and is checked then.
+		w.count("attempts at silent members")
+		return
+	}
 	w.count("early attempts")
 	if !w.host(a.Node).reportedFailed {
 		w.violation("fencing who is well", "%s switches %s off early, and nobody has reported a failure",

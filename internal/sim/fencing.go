@@ -60,6 +60,8 @@ type fenceWorld struct {
 	lastAttemptAt, lastFaultAt time.Duration
 	// ledgers are what the agents have in /run, for each boot of a host.
 	ledgers map[boot]*agentproto.Ledger
+	// logons are what fenced has there.
+	logons map[boot]fencing.OwedLogons
 }
 
 // boot is a host between two losses of power.
@@ -109,6 +111,8 @@ type fencedProcess struct {
 	deafUntil, lateUntil time.Duration
 	// silences counts the calls of noticeSilence. Only the reports of the newest one are repeated.
 	silences int
+	// silentFor is what the last of those reports have said.
+	silentFor map[cluster.NodeID]time.Duration
 	// memberSince is when each other node has joined the ring, and memberBoot its bootCount then.
 	memberSince map[cluster.NodeID]time.Duration
 	memberBoot  map[cluster.NodeID]int
@@ -230,6 +234,7 @@ func newFences(w *world) *fenceWorld {
 		w: w, bootOf: map[cluster.Member]int{}, newest: map[cluster.NodeID]uint32{},
 		lastMemberAt: map[cluster.NodeID]time.Duration{}, wasMember: map[cluster.Member]bool{},
 		toldToLeave: map[cluster.Member]bool{}, ledgers: map[boot]*agentproto.Ledger{},
+		logons: map[boot]fencing.OwedLogons{},
 	}
 	f.decisions = map[cluster.NodeID]fencing.MaintenanceDecision{}
 	spread := w.story != nil || w.spread
@@ -245,8 +250,12 @@ func newFences(w *world) *fenceWorld {
 		Logoff: time.Second, LogoffSpread: 3 * time.Second, Logon: time.Second, Answer: 5 * time.Millisecond,
 		AnswerSpread: 50 * time.Millisecond,
 	}
+	hasFlags := w.cfg.Seed%2 == 1 // cluster.conf does not say whether z/VM has flag guests.
 	if w.story != nil {
-		delays = w.story.delays()
+		delays, hasFlags = w.story.delays(), w.story.Flags
+	}
+	if hasFlags {
+		layout.addFlags()
 	}
 	var err error
 	if f.hv, err = vmsim.New(w.sim, epoch(), w.cfg.Seed, layout.clusters, delays, f.guestChanged); err != nil {
@@ -382,6 +391,7 @@ func (h *host) startFenced() {
 	h.w.fences.bootOf[d.Self()] = h.bootCount
 	h.w.fences.newest[h.id] = d.Self().Instance
 	d.Step(h.w.fences.decisions[h.id])
+	d.Step(h.w.fences.logons[boot{h.id, h.bootCount}])
 	d.Step(fencing.Join{})
 	d.Step(fencing.Heartbeats{Visible: h.w.seesHeartbeats()})
 	if h.watched && !h.w.cfg.Unsubscribed {
@@ -488,6 +498,8 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 	case fenced.SpareVotes:
 		st, err := d.engine.Status(context.Background())
 		answer(uint32(max(st.Total-st.Needed, 0)), err)
+	case fenced.Witnesses:
+		d.After(10*time.Millisecond, func() { answer(d.witnessVotes(q), nil) })
 	case fenced.Busy:
 		answer(uint32(len(d.h.savedServices)), nil)
 	case fenced.Idle:
@@ -560,6 +572,10 @@ func (d *fencedProcess) Do(a fencing.Action) {
 		default:
 			d.begin(a)
 		}
+	case fencing.Adopt:
+		d.begin(a.Fence)
+	case fencing.OwedLogons:
+		d.h.w.fences.logons[boot{d.h.id, d.h.bootCount}] = a
 	case fenced.Attempted:
 		if !a.Early && !a.Probe {
 			d.ended(a)

@@ -34,7 +34,9 @@ func (d *fencedProcess) caller(a method.Start, victim *host) (c vmsim.Caller) {
 		d.recordOrder(victim)
 	default:
 		c.Ordering = func() { d.recordOrder(victim) }
-		c.AskPermit = func(answer func(bool)) { d.AskPermit(a.Ticket, answer) }
+		c.AskPermit = func(won bool, answer func(bool)) {
+			d.AskPermit(api.PermitRequest{Ticket: a.Ticket, Won: won}, answer)
+		}
 	}
 	return c
 }
@@ -65,6 +67,11 @@ func (d *fencedProcess) recordOrder(victim *host) {
 	}
 	if known.State == api.NodeVictim {
 		d.checkBootOfOrder(victim, target)
+	}
+	hasJustReturned := w.elapsed()-victim.thawedAt < staleLag || w.sim.Now()-w.healedAt < staleLag
+	isWell := known.State == api.NodeMember && w.sim.Hears(d.h.id, victim.id) && victim.runsBoot(f.bootOf[target])
+	if isWell && !victim.reportedFailed && !hasJustReturned {
+		w.violation("fencing who is well", "%s switches the member %s off, which answers", d.h.name, victim.name)
 	}
 }
 

@@ -1,8 +1,11 @@
 package sim
 
 import (
+	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 )
@@ -13,9 +16,11 @@ import (
 // missedHeartbeats is how long after a fault fenced finds a heartbeat overdue, at the earliest.
 const missedHeartbeats = 2 * fenced.HeartbeatPoll
 
-// seesHeartbeats reports whether the fence daemons of a run notice silence. In a Story, which is a short run with many
-// random faults, they do not.
-func (w *world) seesHeartbeats() bool { return w.cfg.Fencing && w.story == nil }
+// seesHeartbeats reports whether the fence daemons of a run notice silence. In a Story with many random faults, they do
+// not.
+func (w *world) seesHeartbeats() bool {
+	return w.cfg.Fencing && (w.story == nil || w.story.Contest != NoContest)
+}
 
 // noticeSilence is called when nodes may have stopped hearing each other. Single heartbeats are not simulated.
 func (w *world) noticeSilence() {
@@ -37,16 +42,34 @@ func (w *world) noticeSilence() {
 func (d *fencedProcess) reportSilenceIn(wait time.Duration) {
 	w, series := d.h.w, d.silences
 	d.After(wait, func() {
+		if series != d.silences {
+			return
+		}
 		_, members := w.sim.Ring(d.h.id)
-		silent := false
+		before := d.silentFor
+		d.silentFor = map[cluster.NodeID]time.Duration{}
 		for _, id := range members {
 			if !w.sim.Hears(d.h.id, id) {
-				silent = true
-				d.Vote(fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: missedHeartbeats})
+				// As in fenced, polls are counted, so that a pause of this node is no silence of the other.
+				d.silentFor[id] = max(before[id]+fenced.HeartbeatPoll, missedHeartbeats)
+				d.Vote(fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: d.silentFor[id]})
 			}
 		}
-		if silent && series == d.silences {
-			d.reportSilenceIn(fenced.SilenceRepeat)
+		if len(d.silentFor) > 0 {
+			d.reportSilenceIn(fenced.HeartbeatPoll)
 		}
 	})
+}
+
+// witnessVotes returns the votes of the members that this node reaches, and that miss a node too.
+func (d *fencedProcess) witnessVotes(q fenced.Witnesses) (votes uint32) {
+	w := d.h.w
+	misses := func(n api.FenceNode) bool { return n.ID == q.Node && n.Ring == q.Ring && n.Silent }
+	for _, id := range q.Of {
+		other := w.host(id).fenced
+		if other.running() && w.sim.Hears(d.h.id, id) && slices.ContainsFunc(other.Core().Nodes(), misses) {
+			votes += uint32(w.cfg.Conf.NodeByID(int(id)).Votes)
+		}
+	}
+	return votes
 }

@@ -293,7 +293,7 @@ func (w *world) build() {
 	if w.meter != nil {
 		sc.Sent = w.meter.sent
 	}
-	if w.story != nil {
+	if w.story != nil && w.story.Contest == NoContest {
 		sc.Token = w.story.token
 		sc.Consensus = 0              // This selects the engine's default, a fifth of the token.
 		sc.LinkUp = w.story.token / 2 // Real links (knet) were seen to need this long.

@@ -44,18 +44,14 @@ func (s *story) slowZVM() {
 	}
 }
 
-// loseMaster waits for the next order against the victim, and halts the node that has sent it (the master), unless
-// z/VM has executed the order at once. earlier is the number of orders so far.
+// loseMaster waits for the next order against the victim, and halts the node that has sent it (the master), before
+// or after its logon is owed. earlier is the number of orders so far.
 func (s *story) loseMaster(victim *host, earlier int) {
 	w := s.w
 	if !w.until(time.Minute, func() bool { return len(w.fences.orders) > earlier }) {
 		return
 	}
-	s.advance(time.Second)
-	if w.fences.hv.State(victim.guest) != zvmsim.On {
-		// The master may be delaying the victim's logon now. If it failed, the victim would stay off.
-		return
-	}
+	s.advance(w.upTo(30 * time.Second))
 	w.host(w.fences.orders[earlier].by.Node).off("it halts")
 	w.count("lost masters")
 }

@@ -52,6 +52,10 @@ type Story struct {
 	Refusals bool
 	// SlowZVM is a story of single failures, in which z/VM executes orders late, also those that were given up.
 	SlowZVM bool
+	// Contest makes it a story of one hang or split, with the default token timeout.
+	Contest Contest
+	// Flags says that z/VM has a flag guest for each node.
+	Flags bool
 }
 
 // StoryOf returns the story of a seed. Two in five seeds have Together, and every fourth one is a Split. A Split draws
@@ -61,7 +65,7 @@ func StoryOf(seed uint64) Story {
 	s := Story{
 		Seed: seed, Nodes: 2 + r.IntN(4), Race: fencing.Race(r.IntN(4)), Steps: 5 + r.IntN(20), Off: r.IntN(2) == 0,
 	}
-	s.Together = seed%5 >= 3
+	s.Together, s.Flags = seed%5 >= 3, seed%3 == 0
 	if seed%4 == 0 {
 		s.Split, s.Nodes, s.Off, s.Race = true, 2, true, fencing.Race(1+r.IntN(3))
 	}
@@ -118,6 +122,8 @@ func (s *story) play() {
 		s.outages()
 	case s.SlowZVM:
 		s.slowZVM()
+	case s.Contest != NoContest:
+		s.contest()
 	case s.Split:
 		s.split()
 	default:
@@ -140,6 +146,9 @@ func (s *story) bootTime(h *host) time.Duration {
 
 // delays are those of z/VM.
 func (s *story) delays() zvmsim.Delays {
+	if s.Contest != NoContest {
+		return s.contestDelays()
+	}
 	d := zvmsim.Delays{
 		Logoff: s.w.upTo(1500 * time.Millisecond), LogoffSpread: time.Second, Logon: 500 * time.Millisecond,
 		Answer: time.Millisecond, AnswerSpread: 20 * time.Millisecond,
@@ -158,7 +167,7 @@ const falseSuccessAgent = "fence_old"
 // failure, a false success, or nil if it hangs.
 func (s *story) badAgent(agent, action string) (how *method.Ended, bad bool) {
 	r := s.w.rng
-	agentsMustWork := s.Split || s.Outages == CleanOutages || s.SlowZVM
+	agentsMustWork := s.Split || s.Outages == CleanOutages || s.SlowZVM || s.Contest != NoContest
 	if !s.w.faultsOver && !agentsMustWork {
 		switch r.IntN(20) {
 		case 0:
@@ -187,9 +196,12 @@ func (s *story) clusterConf() string {
 	}
 	// The simulated engine notices a silent node after its token and its consensus timeout, a fifth of the token. The
 	// daemons read the file, so it has that sum for both timeouts.
-	silence := (s.token + s.token/5).Milliseconds()
+	token, consensus := s.token+s.token/5, s.token+s.token/5
+	if s.Contest != NoContest {
+		s.token, token, consensus = contestToken, contestToken, s.contestConsensus()
+	}
 	fmt.Fprintf(&b, "<cluster name=\"story\" config_version=\"1\">\n<totem token=\"%d\" consensus=\"%d\"/>\n%s\n",
-		silence, silence, quorum)
+		token.Milliseconds(), consensus.Milliseconds(), quorum)
 	members := "ZVM1"
 	if r.IntN(3) == 0 && !s.Split {
 		members = "ZVM1,ZVM2"
@@ -198,15 +210,16 @@ func (s *story) clusterConf() string {
 	if s.Off {
 		action = ` action="off"`
 	}
-	if r.IntN(4) == 0 && s.Outages != CleanOutages {
+	hasDefaults := s.Contest != NoContest
+	if r.IntN(4) == 0 && s.Outages != CleanOutages && !hasDefaults {
 		failDelay = r.IntN(4)
 	}
 	fmt.Fprintf(&b, "<fence_daemon post_join_delay=\"6\" post_fail_delay=\"%d\" fence_race=\"%s\"/>\n<clusternodes>\n",
 		failDelay, s.Race)
-	backup := r.IntN(4) == 0 && !s.Split && s.Outages != CleanOutages && !s.SlowZVM
+	backup := r.IntN(4) == 0 && !s.Split && s.Outages != CleanOutages && !s.SlowZVM && !hasDefaults
 	for id := 1; id <= s.Nodes; id++ {
 		delay, old := "", ""
-		if r.IntN(8) == 0 {
+		if r.IntN(8) == 0 && !hasDefaults {
 			delay = fmt.Sprintf(" delay=\"%d\"", r.IntN(5))
 		}
 		if backup {
@@ -217,10 +230,14 @@ func (s *story) clusterConf() string {
 			"<device name=\"all\" port=\"CNODE%[1]d\"%[4]s/></method></fence></clusternode>\n",
 			id, delay, old, action)
 	}
+	limit := ` agent_limit="60"`
+	if hasDefaults {
+		limit = ""
+	}
 	fmt.Fprintf(&b, "</clusternodes>\n"+
-		"<fencedevices><fencedevice name=\"all\" agent=\"fence_zvmip\" ipaddr=\"%[1]s\" agent_limit=\"60\"/>"+
+		"<fencedevices><fencedevice name=\"all\" agent=\"fence_zvmip\" ipaddr=\"%[1]s\"%[3]s/>"+
 		"<fencedevice name=\"old\" agent=\"%[2]s\" ipaddr=\"%[1]s\" agent_limit=\"60\"/></fencedevices>\n",
-		members, falseSuccessAgent)
+		members, falseSuccessAgent, limit)
 	if s.Services {
 		b.WriteString(`<rm><failoverdomains><failoverdomain name="d" ordered="1">` +
 			`<failoverdomainnode name="CNODE1" priority="1"/>` +

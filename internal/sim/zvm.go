@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing/method"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/sim/vmsim"
 )
 
@@ -84,6 +85,16 @@ func layoutZVM(c *config.Config, spread bool) (zvmLayout, error) {
 		}
 	}
 	return l, nil
+}
+
+// addFlags gives each guest its flag guest.
+func (l *zvmLayout) addFlags() {
+	for i := range l.clusters {
+		c := &l.clusters[i]
+		for _, g := range c.Guests {
+			c.Guests = append(c.Guests, vmsim.Guest{Name: zvm.FlagOf(g.Name), Address: g.Address})
+		}
+	}
 }
 
 // spreadIndex returns the number that chooses the SSI member for c.Nodes[node]. If there are several sites, it is the

@@ -50,6 +50,24 @@ func Detach(args []string) (code int, err error) {
 	return 0, nil
 }
 
+// StartSelf starts this program under a name, in a session of its own, and does not wait for it. Its output is thrown
+// away.
+func StartSelf(name, input string) error {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	defer w.Close()
+	c := exec.Command("/proc/self/exe")
+	c.Args, c.Stdin, c.SysProcAttr = []string{name}, r, &syscall.SysProcAttr{Setsid: true}
+	if err := c.Start(); err != nil {
+		return err
+	}
+	_, err = w.WriteString(input)
+	return err
+}
+
 // Detached reports whether this process was started by Detach. ready, which is
 // never nil, lets Detach return. It also redirects standard input, output and error to /dev/null, together with the
 // given copies of them. Otherwise a caller that reads the starter's output to its end would wait until the daemon

@@ -26,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/services/preflight"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -234,6 +235,7 @@ func Table(node clusterops.Local) rpc.Table {
 		service.GetOwnObservations.Handle(services.GetOwnObservations),
 		service.GetOwnOutput.Handle(services.GetOwnOutput),
 		clusterops.ProveForMember.Handle(general.ProveForMember),
+		ondemand.ConfirmSilence.Handle(ondemand.Witness{Env: node.Env}.ConfirmSilence),
 		keystore.Share.Handle(daemon.ShareSecrets(node.Env)),
 		preflight.TryHealthChecks.Handle(api.NewClient(node.Env.FS).TryHealthChecks),
 	}

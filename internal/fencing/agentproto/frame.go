@@ -123,8 +123,11 @@ func Unlimited(env platform.Env, v *Values) bool {
 	if _, given := v.Given("disable_timeout"); given {
 		return v.Bool("disable_timeout")
 	}
-	return env.Getenv("PCMK_service") == "pacemaker-fenced"
+	return UnderPacemaker(env)
 }
+
+// UnderPacemaker reports whether Pacemaker has started the agent.
+func UnderPacemaker(env platform.Env) bool { return env.Getenv("PCMK_service") == "pacemaker-fenced" }
 
 // Password returns the password from password_script, password_file or password, which may name a secret. For the
 // action validate-all it runs no script, and returns "". The error is a [UsageError], and never has the password.

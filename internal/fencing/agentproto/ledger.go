@@ -37,8 +37,8 @@ const (
 	ledgerDir = "/run/haobox/fence-requests"
 )
 
-// ErrOnDeferred means that a reboot has left the guest off, and that fenced will switch it on.
-var ErrOnDeferred = errors.New(string(api.CauseOnDeferred) + ", because an earlier request may still switch it off")
+// ErrOnDeferred means that a reboot has left the guest off, and that another run will switch it on.
+var ErrOnDeferred = errors.New(string(api.CauseOnDeferred) + ", so that the recovery need not wait for that")
 
 // Ledger knows the open power requests: those that were sent and may still be executed. It is safe for concurrent use.
 type Ledger struct {
@@ -94,6 +94,19 @@ func (l *Ledger) Begin(action, guest string, limit time.Duration) (end func(open
 			l.record(r, 0)
 		}
 	}
+}
+
+// Note keeps a fact about a guest for a time, also for later agents, and [Ledger.Remaining] finds it by its topic. It
+// replaces an earlier note on that topic, and the lifetime 0 removes that.
+func (l *Ledger) Note(topic, guest string, lifetime time.Duration) {
+	r := &openRequest{key: requestKey(topic, guest)}
+	if l.files != nil {
+		r.link = path.Join(ledgerDir, r.key)
+	}
+	l.mu.Lock()
+	l.own = slices.DeleteFunc(l.own, func(o *openRequest) bool { return o.key == r.key })
+	l.mu.Unlock()
+	l.record(r, lifetime)
 }
 
 // record says for how long a request counts from now on, and ends it with 0. It ignores the errors of the file system:

@@ -28,6 +28,8 @@ const SingleLogin = "single_login"
 var CallerOptions = []Option{
 	{Name: LimitFactor, Kind: Integer, Internal: true}, {Name: SingleLogin, Kind: Boolean, Internal: true},
 	{Name: DeferOn, Kind: Boolean, Internal: true}, {Name: OpenOff, Kind: Seconds, Internal: true},
+	{Name: RaceGuest, Internal: true}, {Name: RaceFlags, Kind: Boolean, Internal: true},
+	{Name: RaceYields, Kind: Boolean, Internal: true}, {Name: TestFlag, Kind: Boolean, Internal: true},
 }
 
 // Limit returns the value of an option of the kind Seconds that bounds a wait for the device, times the LimitFactor.

@@ -113,6 +113,7 @@ func (d *Daemon) config() fencing.Config {
 	for i, n := range c.Nodes {
 		node := conf.NodeByID(int(n.ID))
 		c.Nodes[i].HasPowerStatus = method.HasPowerStatus(conf, node, d.world.IsBuiltin)
+		c.Nodes[i].MayHaveFlag = method.MayHaveFlag(conf, node, d.world.IsBuiltin)
 		c.Nodes[i].UntrustedAgent = method.UntrustedAgent(conf, node, d.world.IsBuiltin)
 	}
 	if d.adjust != nil {
@@ -308,8 +309,16 @@ func (d *Daemon) carryOut(a fencing.Action) {
 			at.kill()
 			d.endAttempt(at, fencing.Result{}, wasCanceled)
 		}
+	case fencing.Adopt:
+		if i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return at.Run == a.Run }); i >= 0 {
+			d.attempts[i].Fence = a.Fence
+		}
 	case fencing.Permit:
 		d.grantPermit(a)
+	case fencing.AskWitnesses:
+		d.world.Ask(Witnesses(a), func(votes uint32, _ error) { // A member that does not answer is no witness.
+			d.Step(fencing.Witnessed{Node: a.Node, Ring: a.Ring, Votes: int(votes)})
+		})
 	case fencing.FindDLM:
 		// If the question fails, DLM counts as in use, which keeps this node from rejoining without a fencing.
 		d.world.Ask(UsesDLM{}, func(n uint32, err error) { d.Step(fencing.DLMFound{InUse: n > 0 || err != nil}) })
@@ -335,10 +344,13 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 	}
 	at := &attempt{Fence: a, conf: conf}
 	d.attempts = append(d.attempts, at)
+	var offResult fencing.Result // It has LogonOwed once the node is off, while the run goes on to switch it on.
 	// program starts each agent of the attempt, and first looks at what the agents before it have achieved.
 	program := func(agent method.Start, ended func(method.Ended)) func() {
-		if r, off := run.Off(); off {
-			d.endAttempt(at, r, hasResult) // Services need not wait until the node is on again.
+		if r, off := run.Off(); off && !offResult.LogonOwed {
+			offResult = r
+			offResult.LogonOwed = true
+			d.endAttempt(at, offResult, hasResult) // Services need not wait until the node is on again.
 		}
 		if !a.StatusOnly {
 			d.proving.heldUntil = d.world.Now().Add(proofHoldOff) // Many devices take one login at a time.
@@ -359,6 +371,10 @@ func (d *Daemon) beginAttempt(a fencing.Fence) {
 			if e.Detail != "" {
 				d.log(level, "fence %s dev %d.%d: %s", a.Name, e.Method, e.Device, e.Detail)
 			}
+		}
+		if offResult.LogonOwed { // A step that switches on adds an entry only if it fails.
+			d.Step(fencing.LogonEnded{Node: a.Node, OK: len(r.Entries) == len(offResult.Entries)})
+			return
 		}
 		if r.OK || !checksUnseenNode(a) {
 			d.endAttempt(at, r, hasResult)

@@ -11,9 +11,6 @@ const (
 	// SlowHeartbeatPoll takes its place while a hypervisor reports failures, so that a cluster at rest wakes up less
 	// often. Silence is then only the fallback for a lost report. The value is our choice.
 	SlowHeartbeatPoll = time.Second
-	// SilenceRepeat is how often a silence is reported while it lasts. One report is not enough, because
-	// fencing.Core drops it during a change of the membership. The value is our choice.
-	SilenceRepeat = time.Second
 )
 
 // changesToLearn is how many changes of a counter are needed to know the gap between two heartbeats. The first change

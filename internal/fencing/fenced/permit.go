@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/fencing"
 	"github.com/haobox/haobox/internal/fencing/method"
@@ -17,10 +18,9 @@ import (
 // hypervisors get a ticket, and ask when they have reached their device. For all others, the run itself is the order.
 // If the core refuses such a run, it cancels the whole attempt, so ended is never called.
 //
-// An early attempt follows a hypervisor's report that a node has failed, before corosync has noticed. It has no
-// permits, because corosync delivers no messages during that time.
+// An early attempt that follows a hypervisor's report of a failure has no permits: its node will not come back.
 func (d *Daemon) runAgent(at *attempt, agent method.Start, ended func(method.Ended)) (kill func()) {
-	if !agent.SwitchesOff || at.Early {
+	if !agent.SwitchesOff || at.Early && !at.Silent {
 		return d.world.Run(agent, ended)
 	}
 	if config.FenceAgentNamed(agent.Agent).AsksPermit() && d.world.IsBuiltin(agent.Agent) {
@@ -28,7 +28,7 @@ func (d *Daemon) runAgent(at *attempt, agent method.Start, ended func(method.End
 		return d.world.Run(agent, ended)
 	}
 	killAgent := func() {} // There is nothing to kill until the permit has come.
-	d.awaitPermit(at, beforeAgent, func(granted bool) {
+	d.awaitPermit(at, fencing.OrderDue{}, func(granted bool) {
 		if granted {
 			killAgent = d.world.Run(agent, ended)
 		}
@@ -41,26 +41,20 @@ func (d *Daemon) ticket(at *attempt) string { return fmt.Sprint(d.Self().Instanc
 
 // AskPermit takes the question of an agent whether it may send an order now. It calls answer exactly once, now or
 // later. An attempt that has already ended gets no permit.
-func (d *Daemon) AskPermit(ticket string, answer func(granted bool)) {
-	i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return d.ticket(at) == ticket })
+func (d *Daemon) AskPermit(in api.PermitRequest, answer func(granted bool)) {
+	i := slices.IndexFunc(d.attempts, func(at *attempt) bool { return d.ticket(at) == in.Ticket })
 	if i < 0 {
 		answer(false)
 		return
 	}
-	d.awaitPermit(d.attempts[i], deviceReached, answer)
+	d.awaitPermit(d.attempts[i], fencing.OrderDue{Reached: true, Won: in.Won}, answer)
 }
 
-// These are the values of awaitPermit's argument reached.
-const (
-	deviceReached = true  // The agent is running, and its fence device has just answered.
-	beforeAgent   = false // The agent has yet to start.
-)
-
 // awaitPermit asks the core for a permit, and has answer called with the decision.
-func (d *Daemon) awaitPermit(at *attempt, reached bool, answer func(granted bool)) {
+func (d *Daemon) awaitPermit(at *attempt, due fencing.OrderDue, answer func(granted bool)) {
 	at.answerPermit(false) // If a question is still open, it is from an earlier agent, which has ended.
-	at.permit = answer
-	d.Step(fencing.OrderDue{Run: at.Run, Reached: reached})
+	at.permit, due.Run = answer, at.Run
+	d.Step(due)
 }
 
 // grantPermit passes the core's decision, which may be to withhold the permit, to the agent that waits for it.

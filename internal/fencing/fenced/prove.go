@@ -59,6 +59,10 @@ func (d *Daemon) advanceProof() {
 		d.stopProof()
 		return
 	}
+	isFree := d.proving.kill == nil && !d.world.Now().Before(d.proving.heldUntil)
+	if peer := d.core.FlagTestIsDue(); peer != 0 && isFree {
+		d.beginFlagTest(world, peer)
+	}
 	id, due := d.core.NextProof()
 	if due.Before(d.proving.heldUntil) {
 		due = d.proving.heldUntil

@@ -47,7 +47,8 @@ type World interface {
 	Log(level slog.Level, text string)
 	// Do gets every action of the core except Send and Log, before the daemon acts on it. It also gets an Attempted at
 	// the end of each attempt to fence. The world must carry out these actions itself, and may ignore the others:
-	// Kill, Override, StopCheck, MaintenanceDecision, Proofs, Identities, Refusals, MayLogin and NodeEvent.
+	// Kill, Override, StopCheck, MaintenanceDecision, Proofs, Identities, Refusals, MayLogin, OwedLogons and
+	// NodeEvent.
 	Do(a fencing.Action)
 	// Changed is called when the results of the daemon's Core or Status may have changed.
 	Changed()
@@ -84,6 +85,8 @@ type (
 	HandOver struct{}
 	// Linked asks the engine whether its network reaches a node: 1 if it does.
 	Linked struct{ Node cluster.NodeID }
+	// Witnesses asks other members whether they miss a node too. The answer is the votes of those that do.
+	Witnesses fencing.AskWitnesses
 	// SpareVotes asks the engine how many votes this node can lose and keep quorum.
 	SpareVotes struct{}
 	// InUse asks whether something on this node relies on fencing, such as a lock
@@ -109,6 +112,7 @@ func (DiskMaster) question() {}
 func (DiskNext) question()   {}
 func (HandOver) question()   {}
 func (Linked) question()     {}
+func (Witnesses) question()  {}
 func (SpareVotes) question() {}
 func (InUse) question()      {}
 func (UsesDLM) question()    {}

@@ -121,6 +121,10 @@ type Options struct {
 	// OpenOffUntil is the time until which an "off" that another node has sent to the device may still take effect.
 	// Our own agents do not switch the node on before then, because that "off" could hit its next boot.
 	OpenOffUntil time.Time
+	// Contest is for a node that may be fencing Local.
+	Contest fencing.Contest
+	// TestFlag is for ModeStatus. The run tests the flag guest that Local would raise in a race against the node.
+	TestFlag bool
 	// Seen are the node's guests that are known to exist, so that no agent has to look them up.
 	Seen []Guest
 	// Running is for ModeStatus. It says that the node is known to be running, so the run is a test of its devices.
@@ -332,7 +336,7 @@ func Fence(now time.Time, conf *config.Config, victim string, opt Options) (*Run
 // Attempt is New for what a fence daemon asks for. Done.Answer is its result.
 func Attempt(now time.Time, conf *config.Config, a fencing.Fence, opt Options) (*Run, []Action, error) {
 	opt.Early, opt.Probe, opt.SwitchOn, opt.SkipWaitOn = a.Early, a.Probe, a.SwitchOn, true
-	opt.OpenOffUntil = now.Add(a.OpenOff)
+	opt.OpenOffUntil, opt.Contest = now.Add(a.OpenOff), a.Contest
 	if a.StatusOnly {
 		return New(now, ModeStatus, conf, a.Name, opt)
 	}
@@ -399,6 +403,8 @@ func (r *Run) plan(n *config.Node) {
 		devices = devices[:min(len(devices), MaxDevices)]
 		// refusal is not nil if the method is known not to control this node. It is then the step that fails it.
 		switch refusal := r.refusal(m, devices); {
+		case r.opt.TestFlag && !slices.ContainsFunc(devices, r.isAsked):
+			continue
 		case r.mayBeHealthy() && slices.ContainsFunc(devices, r.cutsOff):
 			// Such a method is left out, because it does not control the node's power.
 			if r.mode == ModeFence && !r.opt.SwitchOn {
@@ -434,7 +440,7 @@ func (r *Run) mayBeHealthy() bool { return r.opt.Early || r.opt.Probe }
 // statusSteps returns the steps that ask the devices of one method for the status.
 func (r *Run) statusSteps(m int, devices []config.Device) (steps []step) {
 	for i, d := range devices {
-		if HasStatus(r.conf, d) {
+		if r.isAsked(d) {
 			steps = append(steps,
 				step{method: m, device: i, dev: d, action: "status", expect: reportStatus, code: r.configFault(d)})
 		}
@@ -443,6 +449,14 @@ func (r *Run) statusSteps(m int, devices []config.Device) (steps []step) {
 		return []step{{method: m, dev: devices[0], code: api.CodeStatusError}}
 	}
 	return steps
+}
+
+// isAsked reports whether a run for the status uses a device.
+func (r *Run) isAsked(d config.Device) bool {
+	if r.opt.TestFlag {
+		return decidesRaces(r.conf, d) && !TurnsOn(r.action(d))
+	}
+	return HasStatus(r.conf, d)
 }
 
 // HasStatus reports whether a device can be asked for the status. fence_kdump(8) has no
@@ -790,7 +804,7 @@ func (r *Run) startAgent(now time.Time, st step) Start {
 		Urge: r.urge(), SwitchesOff: r.mode == ModeFence && st.expect == mustSucceed && !r.opt.SwitchOn,
 	}
 	if config.FenceAgentNamed(fd.Agent).Builtin {
-		s.Stdin = append(r.builtinDefaults(now, st), s.Stdin...)
+		s.Stdin = slices.Concat(r.builtinDefaults(now, st), r.raceArgs(st.dev), s.Stdin)
 	}
 	s.Stdin = append(s.Stdin, r.knownGuestArg(st.dev)...)
 	s.Hide = secretValues(st.dev.Args, fd.Args)

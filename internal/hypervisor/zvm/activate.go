@@ -37,6 +37,11 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	if c.done != nil { // holdBackLogon has finished the reboot, and left the logon to the agent's caller.
 		return
 	}
+	if c.leavesLogon(now) {
+		c.warnf("%s", c.onFault(now).Detail)
+		c.finish(Outcome{Deferred: true})
+		return
+	}
 	if !now.Before(c.deadline) {
 		c.retryOn(now, acts)
 		return
@@ -65,6 +70,17 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	if !waiting || targetLost {
 		c.retryOn(now, acts)
 	}
+}
+
+// leavesLogon reports whether a logon that is refused or slow is left to the caller, so that the fencing can end. That
+// is not possible while the logon is part of the proof.
+func (c *Core) leavesLogon(now time.Time) bool {
+	inDoubt := c.verification.offAssumed() || !c.verification.alreadyActiveAt.IsZero()
+	if !c.plan.DeferOn || inDoubt {
+		return false
+	}
+	refused := slices.ContainsFunc(c.members, func(m member) bool { return m.fault != nil })
+	return refused || !c.held && now.Sub(c.onSince) >= resendAfter
 }
 
 // concludeOn ends the operation if the guest is on, and reports whether it has done so. A reboot fails if the guest

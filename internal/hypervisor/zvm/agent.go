@@ -3,6 +3,9 @@
 //
 //	agent.go     reads the options and prints the result
 //	core.go      switches a guest off, and decides when that is proven
+//	operation.go holds each order back for the fence race and for fenced's permit
+//	race.go      keeps a split pair from logging both nodes off; flag.go tests its flag guests
+//	pacemaker.go does for Pacemaker what fenced does around its agents
 //	verify.go    rules out a misspelt name, and an SSI member that was not asked
 //	activate.go  switches a guest on
 //	open.go      keeps a request with an unknown fate from hitting the next boot
@@ -61,6 +64,10 @@ type Agent struct {
 	// Dial returns the way to an endpoint; nothing is connected yet. The
 	// error is about the endpoint or the CA file.
 	Dial func(Endpoint) (smapi.Dialer, error)
+	// Pair asks corosync about this machine's cluster. It is called only under Pacemaker, and may be nil.
+	Pair func(context.Context) Pair
+	// Detach starts this agent again with an input, and lets it outlive this run. It may be nil.
+	Detach func(input string) error
 }
 
 // Run runs the agent with the options of line or, if line is nil, with those on standard
@@ -314,8 +321,10 @@ func (r *request) clients(env platform.Env, trace func(direction byte, data []by
 // device returns the z/VM systems at the addresses.
 func (r *request) device(env platform.Env, log *agentproto.Log) *device {
 	return &device{names: r.names, clients: r.clients(env, traceTo(log)), clock: env.Clock, log: log,
-		self:        cmp.Or(r.user, "ALL"),
-		awaitPermit: func(ctx context.Context) *agentproto.FaultError { return agentproto.AwaitPermit(ctx, env) },
+		self: cmp.Or(r.user, "ALL"),
+		awaitPermit: func(ctx context.Context, won bool) *agentproto.FaultError {
+			return agentproto.AwaitRacePermit(ctx, env, won)
+		},
 		unreachable: UnreachableOf(r.values.Text("ssi_unreachable")),
 		allSystems:  r.values.Bool(AllSystems), fs: env.FS, ledger: agentproto.NewLedger(env, r.values),
 		directoryLink: directoryLink}
@@ -333,7 +342,11 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto
 		if r.checkPlugs() == nil { // The action monitor needs no guest, so an error only leaves Guest empty.
 			plan.Guest = r.plugs[0]
 		}
-		return r.conclude(log, d.monitor(ctx, plan))
+		err := d.monitor(ctx, plan)
+		if err == nil {
+			r.lowerStaleFlag(ctx, env, d, plan)
+		}
+		return r.conclude(log, err)
 	case agentproto.List, agentproto.ListStatus:
 		d.limitConnect(plan.FirstAnswerLimit)
 		guests, err := d.list(ctx, r.action == agentproto.ListStatus)
@@ -351,7 +364,23 @@ func (r *request) execute(ctx context.Context, env platform.Env, log *agentproto
 				})
 		}
 	}
+	plan.Race = r.race(ctx, env)
+	if v.Bool(agentproto.TestFlag) && r.action == agentproto.Status {
+		return r.testFlag(ctx, log, d, plan)
+	}
+	plan.DeferOn = plan.DeferOn || r.handsOffLogon(env)
 	return r.power(ctx, env, log, d, plan)
+}
+
+// testFlag has the exit status 0 if this node's flag guest works, and that of a guest that is off if z/VM lacks it.
+func (r *request) testFlag(ctx context.Context, log *agentproto.Log, d *device, p Plan) int {
+	p.Action, p.Guest = TestFlag, r.plugs[0]
+	o := d.fence(ctx, p)
+	if o.Err != nil {
+		return r.conclude(log, o.Err)
+	}
+	_, status := agentproto.Result(agentproto.Status, o.On, o.Already)
+	return status
 }
 
 // switchesOff reports whether the action logs the guest off.
@@ -421,10 +450,14 @@ func (r *request) power(ctx context.Context, env platform.Env, log *agentproto.L
 			all.On = all.On || o.On
 			all.Already = all.Already && o.Already
 			all.Deferred = all.Deferred || o.Deferred
+			p.Race = Race{} // The other node has lost a part already.
 		}
 	}
 	if all.Deferred {
 		log.NotSwitchedOn(agentproto.ErrOnDeferred)
+	}
+	if all.Deferred && r.handsOffLogon(env) {
+		r.handOffLogon(log)
 	}
 	return r.report(env, log, all, env.Clock.Now().Sub(started))
 }

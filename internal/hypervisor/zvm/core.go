@@ -106,6 +106,8 @@ type Plan struct {
 	SkipWaitOn bool
 	// DeferOn says that the caller switches the guest on if a reboot cannot do that at once.
 	DeferOn bool
+	// Race is for a guest that may be fencing the caller. Core leaves it to its gate.
+	Race Race
 }
 
 // Call is a request for the shell to send. Its result always comes back as an
@@ -122,6 +124,8 @@ type Call struct {
 	// Repeats says that z/VM has accepted an earlier order, which has shown no effect. If z/VM accepts this one too,
 	// one of the two may hit the next boot, so the request stays open in the ledger.
 	Repeats bool
+	// Won says, with AskPermit, that the order need not wait for a turn of the fence race.
+	Won bool
 }
 
 // Answer is the result of a Call.

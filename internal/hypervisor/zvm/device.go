@@ -8,7 +8,6 @@ package zvm
 
 import (
 	"context"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -36,33 +35,29 @@ type device struct {
 	ledger *agentproto.Ledger
 	// directoryLink is the path prefix of the symbolic links by which requests to the directory manager take turns.
 	directoryLink string
-	// awaitPermit asks for the permit for an order, and returns nil if that is granted.
-	awaitPermit func(context.Context) *agentproto.FaultError
+	// awaitPermit asks for the permit for an order, and returns nil if that is granted. won is Call.Won.
+	awaitPermit func(ctx context.Context, won bool) *agentproto.FaultError
 }
 
 // interrupted is why an operation ends when the agent is told to stop.
 const interrupted = "interrupted by a signal before the result was known"
 
-// fence runs the core for one plan against the device: it sends the calls
-// that the core asks for, each in a goroutine, and feeds back the answers. It
-// returns when the core is done or ctx is, and no goroutine is left then.
+// fence runs the operation for one plan against the device: it sends the calls
+// that this asks for, each in a goroutine, and feeds back the answers. It
+// returns when the operation is done or ctx is, and no goroutine is left then.
 func (d *device) fence(ctx context.Context, p Plan) Outcome {
 	ctx, cancel := context.WithCancel(ctx)
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	defer cancel()
 	answers := make(chan Answer)
-	core := NewCore(p, d.ledger)
+	operation := NewOperation(p, d.ledger)
 	var answer *Answer
-	// Neither the wait for a permit nor a pause of this process counts toward the limits of the core.
-	var waited time.Duration
-	ordered := false // An order has been sent.
-	// The stopwatch stands still while this process is paused. resendAfter only sets its precision.
+	// A pause of this process does not count toward the limits. resendAfter only sets the stopwatch's precision.
 	watch := platform.StartStopwatch(d.clock, resendAfter)
 	defer watch.Stop()
-	now := func() time.Time { return watch.Now().Add(-waited) }
 	for {
-		acts := core.Step(now(), answer)
+		acts := operation.Step(watch.Now(), answer)
 		for _, w := range acts.Warnings {
 			d.log.Warn(w)
 		}
@@ -72,33 +67,15 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 		if acts.Done != nil {
 			return *acts.Done
 		}
-		var withheld *agentproto.FaultError
-		if slices.ContainsFunc(acts.Calls, Call.IsOrder) {
-			asked := watch.Now()
-			withheld = d.awaitPermit(ctx)
-			// Without a permit for the first order, nothing has happened to the guest, and the run ends. If only a
-			// later permit is refused, the earlier order may still work, so the core goes on polling.
-			if withheld != nil && !ordered {
-				return Outcome{Err: withheld}
-			}
-			ordered = true
-			waited += watch.Now().Sub(asked)
-		}
 		for _, call := range acts.Calls {
 			calls.Go(func() {
-				var a Answer
-				if withheld == nil || !call.IsOrder() {
-					a = d.send(ctx, call)
-				} else {
-					a = Answer{ID: call.ID, Err: withheld} // An order without a permit fails without being sent.
-				}
 				select {
-				case answers <- a:
+				case answers <- d.send(ctx, call):
 				case <-ctx.Done():
 				}
 			})
 		}
-		wake, stop := d.clock.After(acts.Wake.Sub(now()))
+		wake, stop := d.clock.After(acts.Wake.Sub(watch.Now()))
 		select {
 		case a := <-answers:
 			answer = &a
@@ -114,6 +91,12 @@ func (d *device) fence(ctx context.Context, p Plan) Outcome {
 
 // send makes one call and reports what became of it.
 func (d *device) send(ctx context.Context, call Call) Answer {
+	if call.Function == AskPermit {
+		if refusal := d.awaitPermit(ctx, call.Won); refusal != nil {
+			return Answer{ID: call.ID, Err: refusal}
+		}
+		return Answer{ID: call.ID}
+	}
 	ctx, cancel := context.WithTimeout(ctx, call.Limit)
 	defer cancel()
 	client := *d.clients[call.Member]

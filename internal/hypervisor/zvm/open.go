@@ -17,6 +17,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -26,6 +27,7 @@ import (
 // those of other agents. [agentproto.Ledger] implements it.
 type Ledger interface {
 	Remaining(action, guest string) time.Duration
+	Note(topic, guest string, lifetime time.Duration)
 }
 
 // powerAction returns agentproto.Off or On for a power request, and "" for a question.
@@ -42,11 +44,19 @@ func (c Call) powerAction() string {
 // Record enters a power request into a ledger before it is sent. limit is how long the shell will wait. Give the
 // answer to ended before the core gets it.
 func (c Call) Record(ledger *agentproto.Ledger, limit time.Duration) (ended func(Answer)) {
-	if c.powerAction() == "" {
+	if c.powerAction() == "" || c.ID < 0 { // A fence race keeps notes of its own.
 		return func(Answer) {}
 	}
 	end := ledger.Begin(c.powerAction(), c.Target, limit)
-	return func(a Answer) { end(c.staysOpen(a)) }
+	// An agent that sees its guest go off stops waiting early. The request may still be in z/VM's queue then.
+	endQueued := ledger.Begin(c.powerAction(), c.Target, requestLife-api.RequestLifetime)
+	return func(a Answer) {
+		open := c.staysOpen(a)
+		end(open)
+		if !open {
+			endQueued(false)
+		}
+	}
 }
 
 // staysOpen reports whether z/VM may execute a power request after this answer.

@@ -95,7 +95,7 @@ func TestAgent_OpenRequests(t *testing.T) {
 	runCalls(t, []call{
 		{"", order + "stall-id,delay=13s", "exit 0 after 13s" + rebooted + "; !waiting up to"},
 		{"", order + "code,rc=900,rs=99", rebooted + "; !waiting up to"},
-		{"", order + "lost-answer", "exit 0 after 40; " + rebooted + "; waiting up to 40 s"},
+		{"", order + "lost-answer", "exit 0 after 1m0s; " + rebooted + "; waiting up to 60 s"},
 		{"action=off", order + "stall-response,delay=13s", "exit 0 after 13s [CNODE1 off]"},
 		{"defer_on=1", order + "stall-response,delay=13s", "exit 0 after 5s [CNODE1 off]; " + deferred},
 		{"defer_on=1; quiet=1", order + "lost-answer", "[CNODE1 off]; INFO: " + deferred},
@@ -132,7 +132,7 @@ func TestStories_Overdue(t *testing.T) {
 		{"an order without an answer does not extend power_timeout", "off", "on; Deactivate: hang",
 			func(_ *world, p *Plan) { p.PowerTimeout = 2 * time.Second }, "0s Deactivate, 2s *power OFF*"},
 		{"nor does it hold the logon back for ever", "reboot", "off; Status: on; Deactivate: hang", nil,
-			"0s Deactivate, 20s SSI_Query, 20s waiting up to *, 55s Activate, 56s ok"},
+			"0s Deactivate, 20s SSI_Query, 20s waiting up to *, 1m0s Activate, 1m1s ok"},
 		{"off watches the guest for as long as a logon is open", "off", "off",
 			func(w *world, p *Plan) { w.leaveOpen(agentproto.On, p.Guest) },
 			"0s watching guest CNODE1 for up to 40 s*, 40s SSI_Query, 40s Recycle, 40s already"},

@@ -55,7 +55,7 @@ func TestFence_Permits(t *testing.T) {
 			r.action = agentproto.Off
 			d, plan, asked := r.device(env, &agentproto.Log{}), r.plan(r.limits(env)), 0
 			plan.Guest = "CNODE1"
-			d.awaitPermit = func(context.Context) *agentproto.FaultError {
+			d.awaitPermit = func(context.Context, bool) *agentproto.FaultError {
 				time.Sleep(tc.wait)
 				asked++
 				if asked <= tc.permits {

@@ -173,7 +173,7 @@ func TestStories_Limits(t *testing.T) {
 
 func TestStories_Cycle(t *testing.T) {
 	quick := func(w *world, p *Plan) { w.logon, p.Cycle = 0, true } // the guest is never seen off
-	const unproven, held = "10s *cannot be proven*, ", "11s waiting up to *, 50s Activate, 50s ok"
+	const unproven, held = "10s *cannot be proven*, ", "11s waiting up to *, 1m10s Activate, 1m10s ok"
 	runStories(t, []story{
 		{"a new activation time is a proof", "reboot", "on", quick, "0s Recycle, 1s ok"},
 		{"an error in its place is not", "reboot", "on; Recycle: lie; Time: - 900/99...", quick,
@@ -328,7 +328,7 @@ func TestStories_Reboot(t *testing.T) {
 		{"a request that never arrived has started nothing", "reboot", "off; Activate: refuse", elsewhere,
 			checked + "0s Activate, 2s" + runs},
 		{"a guest that left by itself may have moved", "reboot", "off; Status: on; Deactivate: drop", elsewhere,
-			"0s Deactivate, 0s SSI_Query, 0s waiting up to 40 s *, 40s Activate, 42s" + runs},
+			"0s Deactivate, 0s SSI_Query, 0s waiting up to 60 s *, 1m0s Activate, 1m2s" + runs},
 		{"the time to log on counts from the logoff", "reboot", "on; Activate: lie...",
 			func(_ *world, p *Plan) { p.PowerTimeout = 4 * time.Second },
 			"0s Deactivate, 1s Activate, 5s *not logged on after 4 s, 5s ok"},

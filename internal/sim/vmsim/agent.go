@@ -1,6 +1,8 @@
 package vmsim
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -23,7 +25,7 @@ type Machine interface {
 // Caller is what an agent knows of the program that has started it. The zero value permits everything.
 type Caller struct {
 	// AskPermit stands in for agentproto.AwaitPermit, and calls answer with the decision of fenced. It may be nil.
-	AskPermit func(answer func(granted bool))
+	AskPermit func(won bool, answer func(granted bool))
 	// Ordering is called for each order that goes out after a permit. It must be set if AskPermit is.
 	Ordering func()
 	// Reaches reports whether the network carries anything between its machine and the system at an address.
@@ -38,7 +40,7 @@ func (c Caller) Order(next func()) {
 		next()
 		return
 	}
-	c.AskPermit(func(granted bool) {
+	c.AskPermit(false, func(granted bool) {
 		if granted {
 			c.Ordering()
 			next()
@@ -52,12 +54,12 @@ type agentProcess struct {
 	m       Machine
 	hv      *Hypervisor
 	caller  Caller
-	core    *zvm.Core
-	open    map[int]func() // hangs up each call that is under way, by its ID, which counts from 1
+	core    zvm.Operation
+	guest   string
+	open    map[int]func() // hangs up each call that is under way, by its ID
 	done    func(zvm.Outcome)
 	members []string
 	over    bool          // the process has ended, or was killed
-	ordered bool          // an order of this process has gone out
 	wake    time.Duration // when the newest timer is due; the older ones do nothing
 }
 
@@ -74,15 +76,18 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zv
 		const stillOpen = false
 		m.After(in.OpenOff, func() { end(stillOpen) })
 	}
+	if in.TestFlag {
+		in.Action = zvm.TestFlag
+	}
 	a := &agentProcess{m: m, hv: h, caller: caller, members: in.Members, open: map[int]func(){}, done: done,
-		core: zvm.NewCore(zvm.Plan{
+		guest: in.Port, core: zvm.NewOperation(zvm.Plan{
 			// Whatever does not come from the input is the default of fence_zvmip.
 			Action: in.Action, Guest: in.Port, Members: in.Members, SkipWaitOn: in.SkipWaitOn,
 			ForceTime:        smapi.Immediate,
 			MissingAsOff:     true,
 			FirstAnswerLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
 			PollInterval: time.Second, OnAttempts: 1,
-			Unreachable: in.Unreachable, DeferOn: in.DeferOn,
+			Unreachable: in.Unreachable, DeferOn: in.DeferOn, Race: in.Race,
 		}, caller.Ledger)}
 	// The start of a process takes a moment.
 	m.After(5*time.Millisecond, func() { a.step(nil) })
@@ -95,12 +100,10 @@ func (a *agentProcess) end() {
 		return
 	}
 	a.over = true
-	for id := 1; len(a.open) > 0; id++ { // The order of the map would make the simulation unrepeatable.
-		if hangup := a.open[id]; hangup != nil {
-			delete(a.open, id)
-			hangup()
-		}
+	for _, id := range slices.Sorted(maps.Keys(a.open)) { // The order of the map would differ from run to run.
+		a.open[id]()
 	}
+	clear(a.open)
 }
 
 // step runs the core once, and does what it asks for. answer is nil at the start and after a timer.
@@ -115,7 +118,11 @@ func (a *agentProcess) step(answer *zvm.Answer) {
 		return
 	}
 	for _, c := range acts.Calls {
-		a.callIfPermitted(c)
+		if c.Function == zvm.AskPermit {
+			a.askPermit(c)
+		} else {
+			a.call(c)
+		}
 	}
 	if acts.Wake.IsZero() {
 		return
@@ -129,35 +136,28 @@ func (a *agentProcess) step(answer *zvm.Answer) {
 	})
 }
 
-// callIfPermitted makes a call, but asks first if it is an order.
-func (a *agentProcess) callIfPermitted(c zvm.Call) {
-	if !c.IsOrder() || a.caller.AskPermit == nil {
-		a.call(c)
+// askPermit asks fenced whether an order may go out.
+func (a *agentProcess) askPermit(c zvm.Call) {
+	answer := func(granted bool) {
+		result := zvm.Answer{ID: c.ID}
+		if !granted {
+			result.Err = &agentproto.FaultError{Detail: "fenced gave no permit"}
+		}
+		// Going through the machine holds the answer back while that is frozen, and drops it if that is off.
+		a.m.After(0, func() { a.step(&result) })
+	}
+	if a.caller.AskPermit == nil {
+		answer(true)
 		return
 	}
-	withheld := &agentproto.FaultError{Detail: "fenced gave no permit"}
-	a.caller.AskPermit(func(granted bool) {
-		// Going through the machine holds the answer back while that is frozen, and drops it if that is off.
-		a.m.After(0, func() {
-			switch {
-			case a.over:
-				return
-			case granted:
-				a.ordered = true
-				a.caller.Ordering()
-				a.call(c)
-			case a.ordered: // An earlier order may yet take effect, so the core goes on, and decides the outcome.
-				a.step(&zvm.Answer{ID: c.ID, Err: withheld})
-			default:
-				a.end()
-				a.done(zvm.Outcome{Err: withheld})
-			}
-		})
-	})
+	a.caller.AskPermit(c.Won, answer)
 }
 
 // call sends a request to z/VM. The core gets its answer or a timeout, whichever comes first.
 func (a *agentProcess) call(c zvm.Call) {
+	if c.IsOrder() && c.Target == a.guest && a.caller.Ordering != nil {
+		a.caller.Ordering()
+	}
 	req := c.Request(smapiUser)
 	answered := false
 	recordAnswer := c.Record(a.caller.Ledger, c.Limit)
@@ -196,6 +196,8 @@ type Input struct {
 	DeferOn      bool
 	OpenOff      time.Duration
 	Unreachable  zvm.Unreachable
+	Race         zvm.Race
+	TestFlag     bool
 }
 
 // Complete reports whether it names a guest and a system.
@@ -204,6 +206,7 @@ func (in Input) Complete() bool { return in.Port != "" && len(in.Members) > 0 }
 // ReadInput parses the lines KEY=VALUE of an agent's standard input. It ignores unknown keys.
 func ReadInput(stdin string) Input {
 	in := Input{Action: agentproto.Reboot}
+	yields := ""
 	for line := range strings.Lines(stdin) {
 		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
 		switch key {
@@ -215,6 +218,14 @@ func ReadInput(stdin string) Input {
 			in.DeferOn = value == "1"
 		case agentproto.OpenOff:
 			in.OpenOff, _ = agentproto.ParseSeconds(value) // fenced itself writes this number.
+		case agentproto.RaceGuest:
+			in.Race.Self, in.Race.KeepsFlag = value, true
+		case agentproto.RaceFlags:
+			in.Race.Flags = value == "1"
+		case agentproto.RaceYields:
+			yields = value
+		case agentproto.TestFlag:
+			in.TestFlag = value == "1"
 		case "ssi_unreachable":
 			in.Unreachable = zvm.UnreachableOf(value)
 		case "action", "option":
@@ -223,6 +234,7 @@ func ReadInput(stdin string) Input {
 			in.Members = strings.Fields(strings.ReplaceAll(value, ",", " "))
 		}
 	}
+	in.Race.Yields = yields == "1" || yields == "" && in.Race.Self > strings.ToUpper(in.Port)
 	return in
 }
 

@@ -9,7 +9,9 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/fencing/fenced"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
@@ -59,6 +61,8 @@ func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error)
 		defer cancel()
 		st, err := h.engine.Status(ctx)
 		return uint32(max(st.Total-st.Needed, 0)), err
+	case fenced.Witnesses:
+		return h.askWitnesses(ctx, q), nil
 	case fenced.Busy:
 		return bit(daemon.AnyServiceSaved(h.d.Env.FS)), nil
 	case fenced.Idle:
@@ -72,6 +76,26 @@ func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error)
 		return bit(slices.Contains(ids, q.Node)), err
 	}
 	return 0, nil // Only Restarting is left, which Ask handles itself.
+}
+
+// askWitnesses returns the votes of the members that miss a node too.
+func (h *daemonHost) askWitnesses(ctx context.Context, q fenced.Witnesses) (votes uint32) {
+	ctx, cancel := context.WithTimeout(ctx, fenced.AskLimit)
+	defer cancel()
+	conf := h.d.Conf()
+	var names []string
+	for _, n := range conf.Nodes {
+		if slices.Contains(q.Of, cluster.NodeID(n.ID)) {
+			names = append(names, n.Name)
+		}
+	}
+	members, silence := peer.Client{Env: h.d.Env, Conf: conf}, ondemand.Silence{Node: q.Node, Ring: q.Ring}
+	for _, r := range peer.CallMembers(ctx, members, names, ondemand.ConfirmSilence, silence) {
+		if r.Err == nil && r.Out {
+			votes += uint32(conf.Node(r.Node).Votes)
+		}
+	}
+	return votes
 }
 
 // askError translates the error of a call to another daemon into those of package fenced. A refusal is an answer of

@@ -75,16 +75,9 @@ type heartbeatWatcher struct {
 	plan heartbeatPlan
 	// scheduled says that the timer for the next poll is set.
 	scheduled bool
-	peers     map[cluster.NodeID]*watchedPeer
+	peers     map[cluster.NodeID]*fenced.SilenceDetector
 	// visible says that the counters of at least one peer could be read. The core is told of each change.
 	visible bool
-}
-
-// watchedPeer is a member whose heartbeats are counted.
-type watchedPeer struct {
-	fenced.SilenceDetector
-	// reportedAt is when its present silence was last reported, or zero.
-	reportedAt time.Time
 }
 
 // follow takes a plan for the next poll. A timer that is set stays, because the readings must come at regular times.
@@ -104,7 +97,7 @@ func (w *heartbeatWatcher) follow(plan heartbeatPlan) {
 // poll reads the counters of all peers once.
 func (w *heartbeatWatcher) poll() {
 	plan, before := w.plan, w.peers
-	w.peers = make(map[cluster.NodeID]*watchedPeer, len(plan.peers))
+	w.peers = make(map[cluster.NodeID]*fenced.SilenceDetector, len(plan.peers))
 	for _, id := range plan.peers {
 		count, known := w.count(id, plan.links)
 		if !known {
@@ -112,11 +105,14 @@ func (w *heartbeatWatcher) poll() {
 		}
 		p := before[id]
 		if p == nil {
-			p = &watchedPeer{}
+			p = &fenced.SilenceDetector{}
 		}
 		w.peers[id] = p
-		silentPolls := p.Observe(count) // It is 0 unless a heartbeat is overdue.
-		w.report(id, p, time.Duration(silentPolls)*plan.every)
+		if silentPolls := p.Observe(count); silentPolls > 0 {
+			// Each poll reports it again: the core switches a node off only on a report that has just come.
+			vote := fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: time.Duration(silentPolls) * plan.every}
+			w.h.d.Loop.Post(func() { w.h.Vote(vote) })
+		}
 	}
 	visible := len(w.peers) > 0
 	if visible != w.visible {
@@ -134,16 +130,4 @@ func (w *heartbeatWatcher) count(id cluster.NodeID, links int) (sum uint64, know
 		known = known || err == nil
 	}
 	return sum, known
-}
-
-// report tells the daemon of a silence at once, and then every fenced.SilenceRepeat. silentFor is 0 without one.
-func (w *heartbeatWatcher) report(id cluster.NodeID, p *watchedPeer, silentFor time.Duration) {
-	now := w.h.Now()
-	switch {
-	case silentFor == 0:
-		p.reportedAt = time.Time{}
-	case now.Sub(p.reportedAt) >= fenced.SilenceRepeat:
-		p.reportedAt = now
-		w.h.d.Loop.Post(func() { w.h.Vote(fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: silentFor}) })
-	}
 }

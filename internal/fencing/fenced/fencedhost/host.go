@@ -88,6 +88,8 @@ type daemonHost struct {
 	identityWrites writeQueue
 	// refusalWrites orders the writes of refusalFile.
 	refusalWrites writeQueue
+	// logonWrites orders the writes of logonFile.
+	logonWrites writeQueue
 
 	// hypervisors holds a watcher for each driver. Any goroutine may read it.
 	hypervisors atomic.Pointer[[]guestwatch.Watcher]
@@ -120,6 +122,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		decisionWrites: writeQueue{next: newWrite()}, proofWrites: writeQueue{next: newWrite()},
 		refusalWrites: writeQueue{next: newWrite()}, certificates: certificateWatch{due: make(chan struct{}, 1)},
 		power: powerCache{nodes: map[string]powerEntry{}}, identityWrites: writeQueue{next: newWrite()},
+		logonWrites: writeQueue{next: newWrite()},
 	}
 	d.Infof("fenced %s started", o.Version)
 	history := d.OpenHistory()
@@ -167,6 +170,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	h.loadDecision()
 	h.loadProofs()
 	h.loadRefusals()
+	h.loadLogons()
 	h.Step(ondemand.LoadIdentities(d.Env.FS, d.Conf().Name))
 	go h.saveDomains()
 	h.shareSecrets()
@@ -286,6 +290,8 @@ func (h *daemonHost) Do(a fencing.Action) {
 		h.saveJSON(&h.identityWrites, ondemand.IdentityFile, 0o644, saved, "which machines the nodes are")
 	case fencing.Refusals:
 		h.saveJSON(&h.refusalWrites, refusalFile, 0o600, a, "which passwords were refused")
+	case fencing.OwedLogons:
+		h.saveLogons(a)
 	case fencing.NodeEvent:
 		h.finder.nodeEvent(a)
 	case fencing.MayLogin:

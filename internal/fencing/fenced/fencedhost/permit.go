@@ -17,7 +17,7 @@ func (h *daemonHost) permit(ctx context.Context, in *api.PermitRequest) (any, er
 	// AskPermit calls back exactly once, now or later. The buffer keeps that from blocking the daemon's event loop
 	// after this request has gone.
 	answer := make(chan bool, 1)
-	if err := h.inLoop(ctx, func() { h.AskPermit(in.Ticket, func(granted bool) { answer <- granted }) }); err != nil {
+	if err := h.inLoop(ctx, func() { h.AskPermit(*in, func(granted bool) { answer <- granted }) }); err != nil {
 		return nil, err
 	}
 	select {
