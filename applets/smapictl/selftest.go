@@ -17,7 +17,7 @@ import (
 
 func (t *tool) selftestCommand() *cli.Command {
 	return t.command("selftest", "[GUEST ...]",
-		"test haobox's assumptions about z/VM, and print a report; this changes nothing, and takes a minute",
+		"test haobox's assumptions about z/VM, and print a report; this changes no node, and takes a minute",
 		t.selftest,
 		&cli.StringFlag{
 			Name: "listen", Value: assumption.DefaultListen.String(), Usage: "wait for events for this `TIME`",

@@ -1,7 +1,8 @@
 // Package assumption is "smapictl selftest". It checks on a real system what haobox assumes about z/VM
 // (docs/guides/hardware.md).
 //
-// It changes no guest and no directory entry. All that it leaves behind are a few events of its own, which
+// It changes no directory entry, and no guest but a flag guest, which it logs on and off.
+// All that it leaves behind are a few events of its own, which
 // subscribers ignore. Its requests go one after the other, and none follows one whose password was refused or
 // that got no answer.
 //
@@ -61,6 +62,8 @@ type run struct {
 	slowest time.Duration
 	// refused are the functions for which the user has no authority.
 	refused []string
+	// defined are the user IDs of the directory. They stay out of the report.
+	defined []string
 
 	deliveries    chan delivery
 	subscriptions []*subscription
@@ -81,7 +84,7 @@ func (t Test) Run(ctx context.Context) (Report, error) {
 		report: Report{Version: version.String(), Findings: assumptions(), Calls: []Call{}, Messages: []Message{}},
 	}
 	for _, step := range []func(context.Context){
-		r.login, r.level, r.timeStatus, r.askUnknownGuest, r.askMembers, r.events, r.askDirectory,
+		r.login, r.level, r.timeStatus, r.askUnknownGuest, r.askMembers, r.events, r.askDirectory, r.tryFlag,
 	} {
 		step(ctx)
 	}
@@ -108,7 +111,9 @@ var (
 	codeStatusInactive = code{0, 12}
 	codeNotSSIMember   = code{4, 3008}
 	codeNotInAuthlist  = code{100, 16}
+	codeAlreadyActive  = code{200, 8}
 	codeNotActive      = code{200, 12}
+	codeLogoffPending  = code{200, 16}
 )
 
 func (a answer) is(c code) bool { return a.Return == c.ret && a.Reason == c.reason }
@@ -244,7 +249,7 @@ func (r *run) askMembers(ctx context.Context) {
 	r.report.addEvidence(ssi, true, "%s", cluster.Summary())
 }
 
-// askDirectory comes last, because a directory manager that does not answer blocks one of SMAPI's workers. That is a
+// askDirectory comes late, because a directory manager that does not answer blocks one of SMAPI's workers. That is a
 // finding, and no reason to call the run incomplete.
 func (r *run) askDirectory(ctx context.Context) {
 	if r.err != nil {
@@ -257,6 +262,7 @@ func (r *run) askDirectory(ctx context.Context) {
 		r.report.addEvidence(directory, false, "there was no answer in %.0f s", a.took.Seconds())
 	case granted:
 		r.report.addEvidence(directory, a.Return == 0, "it answers %v after %.3f s", a, seconds(a.took))
+		r.defined, _ = smapi.DecodeNameArray(a.Data) // Without names, no flag guest is tried.
 	}
 }
 

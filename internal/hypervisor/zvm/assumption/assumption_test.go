@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/sim/zvmsim"
 	"github.com/haobox/haobox/internal/sim/zvmsim/zvmtest"
@@ -128,6 +129,35 @@ func TestRun_Verdicts(t *testing.T) {
 					t.Errorf("the report has a secret:\n%s", text)
 				}
 			})
+		})
+	}
+}
+
+// TestRun_Flag: the assumptions of a fence race are tried on a flag guest that is off, and it is left as it was.
+func TestRun_Flag(t *testing.T) {
+	t.Parallel()
+	flag := zvm.FlagOf("TEST")
+	for name, tc := range map[string]struct {
+		isOn, hidesLogoff bool
+		want              []Verdict
+	}{
+		"it is off":             {want: []Verdict{Holds, Holds, Holds, Holds}},
+		"z/VM hides the logoff": {hidesLogoff: true, want: []Verdict{Holds, Holds, Differs, Holds}},
+		"a node holds it":       {isOn: true, want: []Verdict{Open, Open, Open, Open}},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var sim *zvmtest.Sim
+			report, _, err := site{meanwhile: func(s *zvmtest.Sim) { sim = s }, change: func(s *zvmsim.System) {
+				s.Guests = append(s.Guests, zvmsim.Guest{Name: flag, On: tc.isOn})
+				s.Switches.StoppingIsActive = tc.hidesLogoff
+			}}.try(t.Context(), t)
+			var got []Verdict
+			for _, name := range []string{flagGuest, secondLogon, pendingLogoff, idleLogoff} {
+				got = append(got, report.find(name).Verdict)
+			}
+			if err != nil || !slices.Equal(got, tc.want) || (sim.State(flag) == zvmsim.On) != tc.isOn {
+				t.Errorf("%s: %v, and the flag is %v:\n%s", name, err, sim.State(flag), report.Text())
+			}
 		})
 	}
 }

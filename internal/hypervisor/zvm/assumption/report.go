@@ -82,12 +82,17 @@ const (
 	failure          = "panic"
 	relocation       = "relocation"
 	elsewhere        = "elsewhere"
+	flagGuest        = "flag-guest"
+	secondLogon      = "second-logon"
+	pendingLogoff    = "pending-logoff"
+	idleLogoff       = "idle-logoff"
 )
 
 // What a finding says until something is seen.
 const (
 	notTried    = "not tried"
 	needsEvents = "needs Event_Subscribe and Event_Stream_Add"
+	needsFlag   = "name a guest for which haobox fence zvm-setup has defined a flag guest"
 	needsMove   = "relocate the test guest to another member while the test listens"
 )
 
@@ -114,6 +119,10 @@ func assumptions() []Finding {
 			"let the test guest panic, without kdump, while the test listens"},
 		{relocation, "a relocation is reported, and not as a logoff", Open, needsMove},
 		{elsewhere, "a guest on another SSI member is reported as not active", Open, needsMove},
+		{flagGuest, "a flag guest logs on, stays on, and logs off", Open, needsFlag},
+		{secondLogon, "the logon of a running guest is refused as already active", Open, needsFlag},
+		{pendingLogoff, "the logon of a guest that is logging off says so", Open, needsFlag},
+		{idleLogoff, "the logoff of a guest that is off is refused as not active", Open, needsFlag},
 	}
 }
 

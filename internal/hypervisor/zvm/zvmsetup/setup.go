@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 )
 
 // These are the directory managers.
@@ -132,6 +133,9 @@ func (s *setup) files(directoryManager string) ([]File, error) {
 	for _, n := range s.nodes {
 		files = append(files, File{n.guest + ".DIRECT", s.guest(n.guest, s.shared)})
 	}
+	for _, n := range s.pair() {
+		files = append(files, File{zvm.FlagOf(n.guest) + ".DIRECT", flagEntry(n.guest)})
+	}
 	for _, u := range s.users {
 		files = append(files, File{u + ".DIRECT", "USER " + u + " <PASSWORD> 8K 8K G\n"})
 	}
@@ -148,6 +152,14 @@ func (s *setup) files(directoryManager string) ([]File, error) {
 		files = append(files, File{"linux.sh", text})
 	}
 	return files, nil
+}
+
+// pair returns the nodes that need a flag guest. In a larger cluster, quorum decides a split.
+func (s *setup) pair() []node {
+	if len(s.nodes) != 2 {
+		return nil
+	}
+	return s.nodes
 }
 
 // addNode finds the guest that a node is, and who fences it.

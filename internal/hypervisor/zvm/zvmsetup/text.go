@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/haobox/haobox/internal/hypervisor/zvm"
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 	"github.com/haobox/haobox/internal/util/shell"
 )
@@ -58,6 +59,17 @@ func (s *setup) guest(name string, shared []disk) string {
 	return b.String() + s.minidisks(linuxDisks)
 }
 
+// flagEntry is the directory entry of a guest's flag. XAUTOLOG needs an IPL statement, and CMS then waits for ever.
+func flagEntry(guest string) string {
+	return fmt.Sprintf(`USER %s AUTOONLY 32M 32M G
+* The flag guest of %s: on only in a split, and for a test.
+  IPL CMS PARM AUTOCR
+  MACHINE ESA
+  CONSOLE 0009 3215 T
+  LINK MAINT 0190 0190 RR
+`, zvm.FlagOf(guest), guest)
+}
+
 func (s *setup) smapiServer() string {
 	if s.iucv == "" {
 		return server
@@ -103,6 +115,9 @@ func (s *setup) exec() string {
 	for _, n := range s.nodes {
 		add(n.guest, linuxDisks)
 	}
+	for _, n := range s.pair() {
+		add(zvm.FlagOf(n.guest), nil)
+	}
 	for _, u := range s.users {
 		add(u, nil)
 	}
@@ -111,7 +126,8 @@ func (s *setup) exec() string {
 }
 
 // authList returns the lines for SMAPI's authorization list. The requesters, which are the user IDs that fence, may
-// switch the nodes and no other guest. They may also ask what fenced, fence agents and "haobox doctor" want to know.
+// switch the nodes, their flag guests and no other. They may also ask what fenced, fence agents and "haobox doctor"
+// want to know.
 func (s *setup) authList() string {
 	var b strings.Builder
 	// The fields begin in the columns 1, 66 and 131 (the manual, 4.4.3).
@@ -121,6 +137,9 @@ func (s *setup) authList() string {
 	for _, r := range s.requesters {
 		for _, n := range s.nodes {
 			allow(r, n.guest, "IMAGE_OPERATIONS")
+		}
+		for _, n := range s.pair() {
+			allow(r, zvm.FlagOf(n.guest), "IMAGE_OPERATIONS")
 		}
 		for _, f := range forAllGuests {
 			allow(r, "ALL", f)
@@ -193,6 +212,11 @@ func (s *setup) readme() string {
 	say("   To make it permanent, add the same statement, without CP, to SYSTEM CONFIG on the disk CF0 of PMAINT.")
 	next("Send all *.DIRECT, CLUSTER.EXEC and PROFILE.EXEC as text to the A disk of a user id that may change the\n" +
 		"   directory, and run CLUSTER there.")
+	if pair := s.pair(); pair != nil {
+		say("\n   %s and %s are flag guests, without disks or privileges. If the two nodes lose contact, they log these\n"+
+			"   on to decide which node may log the other one off. Keep their names.",
+			zvm.FlagOf(pair[0].guest), zvm.FlagOf(pair[1].guest))
+	}
 	next("Put PROFILE EXEC, and SWAPGEN EXEC with its module, on the disk that all guests have as their A disk:\n")
 	say("     LINK %s %s 1191 MR\n     FORMAT 1191 Z\n     COPYFILE PROFILE EXEC A = = Z", owner, cmsDisk.address)
 	next("Allow fencing: add the lines of VSMWORK1.AUTHLIST to the file VSMWORK1 AUTHLIST. Keep columns 1, " +
@@ -227,7 +251,7 @@ func (s *setup) readme() string {
 	}
 	if s.conf == nil { // For a new cluster, the first requester is the user that was asked for.
 		next("Test the fencing user, and create the cluster. Both commands need its password:\n")
-		say("     smapictl -c tls:<HOST> -u %s --password-file <FILE> selftest", s.requesters[0])
+		say("     smapictl -c tls:<HOST> -u %s --password-file <FILE> selftest %s", s.requesters[0], s.nodes[0].guest)
 		say("     haobox init <NAME> --zvm <HOST> --user %s", s.requesters[0])
 		say("\n   When the cluster has services or a quorum disk, haobox fence zvm-setup also writes their " +
 			"shared disks.")
