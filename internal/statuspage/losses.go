@@ -76,7 +76,7 @@ func (p *Page) judgeLosses(f Facts) {
 		row.Proven = !f.sketch && f.unfenceable(row.Name) == ""
 		row.CannotLose = cannotLose[row.Name]
 	}
-	p.DiskCaution = diskCaution(c, f.Disk)
+	p.DiskCaution, p.RaceWay = diskCaution(c, f.Disk), f.Domain.RaceWay
 	p.judgeSuspects(f, losses)
 	p.judgeUnexplained(f, c, losses)
 }

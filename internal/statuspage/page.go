@@ -138,6 +138,8 @@ type Page struct {
 	Problems []api.Problem `json:"problems"`
 	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
 	CanLose []string `json:"can_lose"`
+	// RaceWay says what would decide a split of a pair: "flags" for z/VM's flag guests, or else turns.
+	RaceWay api.RaceWay `json:"race_way,omitempty"`
 	// DiskCaution says in a sentence which loss of a node's network only a heuristic of the quorum disk would notice.
 	DiskCaution string       `json:"disk_caution,omitempty"`
 	Nodes       []Node       `json:"nodes"`

@@ -136,6 +136,19 @@ func (p *Page) Losses() (lines []string) {
 	return lines
 }
 
+// RaceLines says what would decide a split of a pair.
+func (p *Page) RaceLines() []string {
+	switch p.RaceWay {
+	case api.RaceByFlags:
+		return []string{"In a split, z/VM's flag guests decide which node stays."}
+	case api.RaceLacksFlags:
+		return []string{`In a split, the nodes take turns; the flag guests of "haobox fence zvm-setup" are faster.`}
+	case api.RaceByTurns:
+		return []string{"In a split, the nodes take turns."}
+	}
+	return nil
+}
+
 // AnyCannotBeLost reports whether Losses or SystemLosses name something that the cluster cannot lose.
 func (p *Page) AnyCannotBeLost() bool {
 	return slices.ContainsFunc(p.Nodes, func(n Node) bool { return n.CannotLose != "" }) ||
@@ -220,7 +233,7 @@ func (p *Page) Text(v View) string {
 		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) api.Level {
 			return p.Nodes[i].Level
 		})
-		lines := slices.Concat(p.Losses(), p.SystemLosses(), p.NeverRanLines(), p.DrillLines(v), []string{""})
+		lines := slices.Concat(p.Losses(), p.SystemLosses(), p.RaceLines(), p.NeverRanLines(), p.DrillLines(v), []string{""})
 		b.WriteString("\n" + strings.Join(lines, "\n"))
 	}
 	if len(p.Services) > 0 {

@@ -130,7 +130,8 @@ func (s *snapshot) tiles() []tile {
 // failoverNotice says which nodes, sites and hosts the cluster can lose. Its text is "" if the cluster does not say.
 // If one cannot be lost, it has the level of the problem that reports this, or is neutral if there is no such problem.
 func (s *snapshot) failoverNotice() notice {
-	n := notice{good, strings.Join(slices.Concat(s.status.Losses(), s.status.SystemLosses()), " ")}
+	lines := slices.Concat(s.status.Losses(), s.status.SystemLosses(), s.status.RaceLines())
+	n := notice{good, strings.Join(lines, " ")}
 	if !s.status.AnyCannotBeLost() {
 		return n
 	}
