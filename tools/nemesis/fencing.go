@@ -18,8 +18,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/haobox/haobox/internal/api"
 )
 
 // fencingEvery says that every fourth round tests fencing, unless a round of the operator's commands is due.
@@ -31,11 +29,11 @@ const shortestFencing, longestFencing = 5 * time.Second, 20 * time.Second
 
 // orderDelays are the times after which a slow z/VM executes an order. The first is from the HAO manual's figure 21.
 // With the others, the agent gives its order up and repeats it.
-var orderDelays = []string{"13s", "18s", "24s"}
+var orderDelays = []string{"13s", "18s", "24s", "59s"}
 
-// logonLimit is how long after the repair the cluster may hold a logon back: an agent waits 15 s for an answer, its
-// request then stays open for api.RequestLifetime, and the rest is for the next attempt.
-const logonLimit = api.RequestLifetime + 35*time.Second
+// logonLimit is how long after the repair the cluster may hold a logon back: the first order takes up to a minute,
+// the last one stays open for another, and the rest is for the logon.
+const logonLimit = 2*time.Minute + 15*time.Second
 
 // withTrait returns the actions of the bag that have a trait.
 func (p planner) withTrait(t trait) []*action {
@@ -133,14 +131,9 @@ func (p plan) mustReturn(node, power string) bool {
 	return found && p.has(outlives) && logoffs > 0 && logoffs == strings.Count(power, " logoff")
 }
 
-// oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off. A pair cannot
-// prevent that if an order takes longer than a turn of its fence race (docs/guides/fencing.md).
+// oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off.
 func (p plan) oneWinner(power string) error {
 	if _, found := p.onlyFailure(); !found {
-		return nil
-	}
-	plainPair := p.shape.count <= 2 && !p.shape.qdisk
-	if plainPair && p.has(outlives) {
 		return nil
 	}
 	spared := func(node string) bool { return logoffsOf(node, power) == 0 }

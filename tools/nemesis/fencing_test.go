@@ -34,7 +34,7 @@ func TestFencing_OneWinner(t *testing.T) {
 		{"both are shot", "2: isolate n1 +20", first + second, "no winner"},
 		{"both are shot late", "2: smapi-away +1 hang n1 +20", first + second, "no winner"},
 		{"the other has a fault too", "2: isolate n1 +1 logoff n2 +20", first + second, ""},
-		{"an order takes longer than a turn", "2: smapi-late 13s +1 isolate n1 +20", first + second, ""},
+		{"an order takes longer than a turn", "2: smapi-late 13s +1 isolate n1 +20", first + second, "no winner"},
 		{"a disk decides without turns", "2q: smapi-late 13s +1 isolate n1 +20", first + second, "no winner"},
 		{"a third node is left", "3: isolate n1 +20", first + second, ""},
 	} {

@@ -540,7 +540,7 @@ guests() {
 	for k in 1 2 3 4 5 6 7 8 9; do
 		if [ "$k" -le "$1" ]; then list+=,N$k; else list+=,N$k=off; fi
 	done
-	echo "${list#,}"
+	echo "${list#,}$(flag_guests N{1..9})"
 }
 
 # set_up N FILE: what an earlier join left on the disks of N machines.

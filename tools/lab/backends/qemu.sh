@@ -253,7 +253,9 @@ network() {
 # hold is process 1 of the namespace. When it ends, the kernel ends all others.
 hold() {
 	local hook="'$self' hook \"\$1\" \"\$2\""
-	local systems=(--listen "tcp:$LAB_NET.1:44444" --guests "$(nodes | sed 's/.*/\U&\E=off/' | paste -sd ,)"
+	local names
+	mapfile -t names < <(nodes)
+	local systems=(--listen "tcp:$LAB_NET.1:44444" --guests "$(nodes | sed 's/.*/\U&\E=off/' | paste -sd ,)$(flag_guests "${names[@]}")"
 		"$(authority)" CMANAGER:SECRET)
 	if [ -n "${VMLAB_ZVM:-}" ]; then systems=(--config "$VMLAB_ZVM"); fi
 	network
