@@ -85,6 +85,8 @@ type Instance struct {
 	Rebuild bool
 	// DeleteOld says that this person wants the old data deleted first, to make room. It counts only with Rebuild.
 	DeleteOld bool
+	// Mixed says that a member has a release whose PostgreSQL servers may lack TLS.
+	Mixed bool
 	// Notice is the change that is under way, or nil.
 	Notice *Notice
 }
@@ -140,6 +142,9 @@ func (c *Instance) Params(resourceName string) (all []Resolved) {
 	}
 	if c.DeleteOld {
 		add("true", "delete_old")
+	}
+	if c.Mixed {
+		add("true", "mixed")
 	}
 	n := c.Notice
 	if n == nil {

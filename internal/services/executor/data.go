@@ -30,6 +30,8 @@ const (
 	// ReadLimit is how long a promotion waits for an instance to say where its data end. Then that instance counts as
 	// unreachable.
 	ReadLimit = 30 * time.Second
+	// tlsVersion is the first version of the protocol whose members all give their databases TLS.
+	tlsVersion = 10
 )
 
 // standby is the state of a synchronous instance that is not promoted. localService embeds it. Each start, promotion
@@ -38,6 +40,7 @@ type standby struct {
 	following     string    // the primary of the last follow, or ""
 	followedAt    time.Time // when that ended; zero before the first one
 	followsNobody bool      // a follow without a primary is under way, which a promotion need not break off
+	followedMixed bool      // Instance.Mixed of the last follow
 	// position is where the data end. It is nil if that is not known, or if they may have grown since.
 	position *resource.Position
 	readBy   time.Time // when position counts as unreadable; zero while nobody waits for it
@@ -165,7 +168,7 @@ func (rp *replicator) driveStandby(l *localService, r *state.Record) {
 func (rp *replicator) beginFollow(l *localService, primary string, facts *resource.Instance) {
 	l.following, l.followedAt = primary, time.Time{}
 	l.followsNobody = primary == ""
-	l.rebuilding = facts.Rebuild
+	l.rebuilding, l.followedMixed = facts.Rebuild, facts.Mixed
 	if primary != "" {
 		l.position = nil
 	}
@@ -194,6 +197,8 @@ func (rp *replicator) followDue(l *localService, r *state.Record, primary string
 		return true
 	case primary == "" && l.position == nil:
 		return rp.reached(l.followedAt.Add(rereadEvery))
+	case primary != "" && l.followedMixed != (rp.st.Version < tlsVersion): // It begins or ceases to demand TLS.
+		return true
 	case listedByPrimary && !rebuild:
 		return false
 	}

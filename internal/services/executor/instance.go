@@ -126,6 +126,7 @@ func (tb *serviceTable) describeInstance(l *localService) *resource.Instance {
 	if l.Promoted() {
 		x.PromotedMax = max(x.PromotedMax, 1) // its <promote> may have left the configuration
 	}
+	x.Mixed = tb.st.Version < tlsVersion
 	x.Sources = tb.sources(l.clone, x.Nodes)
 	x.Primary, x.PrimaryHost = tb.otherPrimary(l.clone)
 	return x

@@ -461,6 +461,13 @@ func TestPair_Standby(t *testing.T) {
 			b.disk.settings = nil
 			return b.disk.pair(pgClone).Primary
 		}},
+		{"it follows again when the last member is updated", "false true", func(b *bench) any {
+			b.st.Version = tlsVersion - 1
+			b.keep()
+			before := b.pairs.followDue(b.l, b.r, "n2", false)
+			b.st.Version = tlsVersion
+			return fmt.Sprint(before, b.pairs.followDue(b.l, b.r, "n2", false))
+		}},
 		{"it resigns", "follow, send resign", keeps(revoked)},
 		{"not from a pair that it has left", "follow, send saved",
 			keeps(func(b *bench) { revoked(b); b.knows("n1", "") })},

@@ -122,7 +122,8 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	_, known := splitHBA(string(text))
 	sources, unresolved := na.findSources(ctx, hosts, known, refresh)
 	na.watch.admitted.Store(&sources) // The check of the replication needs the addresses of the nodes too.
-	tls := isOn(na.dir.configured("ssl")) || requiresTLS(na.call.Param("sslmode"))
+	ownTLS := na.hasOwnTLS()
+	tls := ownTLS || isOn(na.dir.configured("ssl")) || requiresTLS(na.call.Param("sslmode"))
 	changed := false
 	// The name service may have taken long, so the file is read again under the lock.
 	hbaLock.Lock()
@@ -132,7 +133,7 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 			return err
 		}
 		others, _ := splitHBA(string(text))
-		wanted := nodeBlock(sources, others, tls) + others
+		wanted := nodeBlock(sources, others, tls, ownTLS) + others
 		changed = wanted != string(text)
 		if !changed {
 			return nil

@@ -175,8 +175,7 @@ wal_sender_timeout = '10s'
 wal_receiver_timeout = '10s'
 wal_retrieve_retry_interval = '1s'
 include %s
-include_if_exists 'private/shared.conf'
-# It cannot change these:
+`+tlsInclude+sharedInclude+`# It cannot change these:
 data_directory = %s
 external_pid_file = %s
 port = %s

@@ -72,6 +72,8 @@ type driftState struct {
 	due time.Time
 	// digests and faults are the rows of digestsSQL and faultsSQL.
 	digests, faults [][]string
+	// unprotected says why the server cannot replicate over verified TLS, or is "".
+	unprotected string
 }
 
 // inspectConfiguration reports on the guard and the settings. It looks at them again only if the server has reloaded,
@@ -88,6 +90,7 @@ func (cf settings) inspectConfiguration(ctx context.Context, standby bool, found
 	}
 	cf.reportDigests(known.digests, found)
 	cf.reportFaults(known.faults, found)
+	reportUnprotected(known.unprotected, found)
 }
 
 // readConfiguration inspects the guard, and asks the server. It takes the stamp first, so the next check notices a
@@ -99,6 +102,7 @@ func (cf settings) readConfiguration(
 	stamp, problems := cf.stampOf(loadedAt, d.files), len(found.Problems)
 	newGuard(cf.action).inspect(ctx, standby, found)
 	guarded := len(found.Problems) == problems // The guard has added no problem.
+	d.unprotected = cf.refreshTLS()
 	var digestsErr, faultsErr error
 	d.digests, digestsErr = cf.sql.query(ctx, digestsSQL)
 	shared := pgsql.Literal(cf.call.Env.FS.Path(cf.sharedFile()))
@@ -154,7 +158,8 @@ func (cf settings) reportDigests(rows [][]string, found *resource.Health) {
 	}
 	for _, row := range rows {
 		name, value := row[0], row[1]
-		if !mayDiffer(name) {
+		setByAgent := name == "ssl" && cf.hasOwnTLS()
+		if !mayDiffer(name) && !setByAgent {
 			sum := crc32.ChecksumIEEE([]byte(value))
 			found.Digests = append(found.Digests, resource.Digest{Name: name, Sum: sum})
 		}

@@ -126,14 +126,15 @@ func demands(rules []hbaRule, from netip.Addr) (tls bool, certificate string) {
 
 // nodeBlock returns our lines, which go above others, the lines of the administrator. They demand TLS if those reject
 // plain connections, or if tls is set, which it is for each server that has ssl on. Besides replication they admit the
-// database postgres, because pg_rewind needs it.
-func nodeBlock(sources []source, others string, tls bool) string {
+// database postgres, because pg_rewind needs it. ownTLS says that the agent has turned TLS on. The server then knows
+// no authority, and could not check a client's certificate.
+func nodeBlock(sources []source, others string, tls, ownTLS bool) string {
 	rules, text := parseHBA(others), nodesBegin
 	for _, s := range sources {
 		kind, option := "host", ""
 		if refusesPlain, certificate := demands(rules, s.address); tls || refusesPlain {
 			kind = "hostssl"
-			if certificate != "" {
+			if certificate != "" && !ownTLS {
 				option = " clientcert=" + certificate
 			}
 		}

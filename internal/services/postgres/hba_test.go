@@ -35,7 +35,7 @@ func TestNodeBlock(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			sources := []source{{netip.MustParseAddr("10.0.0.1"), "n1"}}
-			block := nodeBlock(sources, tc.rules, tc.tls)
+			block := nodeBlock(sources, tc.rules, tc.tls, false)
 			got := ""
 			for _, r := range parseHBA(block) {
 				if r[3] == "10.0.0.1/32" {

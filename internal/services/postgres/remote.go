@@ -284,9 +284,14 @@ func (pc primaryClient) endpoint(hostName string) string {
 			text = "host='" + escapeConninfo(nodes[i]) + "' hostaddr='" + escapeConninfo(hostName) + "'"
 		}
 	}
-	modesWithTLS := sslModes[1:] // The first one, "prefer", is the default of libpq.
-	if mode := pc.call.Param("sslmode"); slices.Contains(modesWithTLS, mode) {
-		text += " sslmode=" + mode + " gssencmode=disable" // With Kerberos, libpq would not look at sslmode.
+	// With Kerberos, libpq would not look at sslmode.
+	if mode := pc.call.Param("sslmode"); pc.dir.bindsChannel() {
+		text += " sslmode=require channel_binding=require gssencmode=disable"
+		if pc.call.Param("sslrootcert") == "" { // libpq would check the certificate if the user has a root.crt.
+			text += " sslrootcert=/nonexistent"
+		}
+	} else if requiresTLS(mode) {
+		text += " sslmode=" + mode + " gssencmode=disable"
 	}
 	for _, name := range []string{"sslrootcert", "sslcert", "sslkey"} {
 		if file := pc.call.Param(name); file != "" {

@@ -260,7 +260,7 @@ func TestReal_PostgresVerifyFull(t *testing.T) {
 		appendTo(t, n.dir+"/node.conf", "ssl = on\nssl_ca_file = '"+dir+"/ca.crt'\nssl_cert_file = '"+dir+"/"+name+
 			".crt'\nssl_key_file = '"+dir+"/"+name+".key'\n")
 		n.sql("SELECT pg_reload_conf()")
-		until(t, "it is in use", func() bool { return n.sql("SHOW ssl_cert_file") == dir+"/"+name+".crt" })
+		n.awaitSetting("ssl_cert_file", dir+"/"+name+".crt")
 	}
 	for _, n := range []*testNode{a, b} {
 		shows(n, n.name)

@@ -126,6 +126,8 @@ func (sv server) prepareStart(set runSettings) error {
 		sv.call.Warn(sv.asOwner(func() error { return os.Chmod(sv.call.Env.FS.Path(socketFolder), 0o755) }))
 	}
 	sv.call.Warn(serverLog{sv.action}.forget())
+	_, err := sv.conf.provideTLS() // Each check tries again, and reports a failure.
+	sv.call.Warn(err)
 	sv.call.Warn(sv.access.admitNodes(context.Background(), resolveNew))
 	if err := sv.asOwner(func() error { return sv.procs.list().RemoveStaleLocks() }); err != nil {
 		return err

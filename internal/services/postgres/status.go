@@ -77,6 +77,7 @@ func (ck checker) status(ctx context.Context) error {
 	if postmaster == 0 {
 		return ck.statusWithoutServer(ctx, state)
 	}
+	ck.conf.includeTLS()
 	v := ck.monitor.examine(ctx, postmaster)
 	switch {
 	case ctx.Err() != nil:
