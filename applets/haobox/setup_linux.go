@@ -239,7 +239,7 @@ func (sc setupCommands) invite() *cli.Command {
 		Name:      "invite",
 		Usage:     "print the command that a new node runs to join this cluster",
 		ArgsUsage: "[NODE]",
-		Description: "Without NODE, the first machine that presents the token can join. " +
+		Description: "Without NODE, a machine in this node's own network can join. " +
 			"If NODE is already in cluster.conf, it keeps its settings.",
 		Flags: []cli.Flag{&cli.DurationFlag{Name: "valid", Usage: "how long the invitation is valid",
 			Value: invitation.Lifetime},

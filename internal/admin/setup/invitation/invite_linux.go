@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/nss"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -55,6 +56,9 @@ func (s *Inviter) Invite(ctx context.Context, terms Terms) (Ticket, error) {
 	guest.From, err = terms.addresses(ctx, env, conf)
 	if err != nil {
 		return Ticket{}, err
+	}
+	if len(guest.From) == 0 && terms.From == "" && !terms.Secret {
+		guest.Networks = ownNetworks(ctx, env, local)
 	}
 	served, err := listen(ctx, env)
 	if err != nil {
@@ -114,6 +118,18 @@ func (t Terms) addresses(ctx context.Context, env platform.Env, conf *config.Con
 		return nil, fmt.Errorf("cannot resolve %s: add it to /etc/hosts, or use --from", names[0])
 	}
 	return all, nil
+}
+
+// ownNetworks returns the networks of this node's links, and that of the loopback interface.
+func ownNetworks(ctx context.Context, env platform.Env, local *config.Node) []netip.Prefix {
+	networks := []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")}
+	links := truststore.Addresses(ctx, env.Runner, local.Names()...)
+	for _, n := range host.Networks() {
+		if slices.Contains(links, n.Prefix.Addr().Unmap().String()) {
+			networks = append(networks, n.Prefix.Masked())
+		}
+	}
+	return networks
 }
 
 // localNode returns the entry of this node.

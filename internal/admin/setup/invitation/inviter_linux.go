@@ -92,7 +92,8 @@ func (s *Inviter) Certificate(context.Context, rpc.None) (KeyPair, error) {
 
 // Claim is the handler of the operation Claim.
 func (s *Inviter) Claim(ctx context.Context, in Visit) (Claimed, error) {
-	v, err := s.admit(ctx, in)
+	v := s.newVisit(ctx, in)
+	_, err := v.checkToken()
 	return Claimed{From: v.guest.From}, err
 }
 
@@ -244,9 +245,14 @@ func (v *visit) logf(format string, args ...any) { v.Env.Log.Info(fmt.Sprintf(fo
 
 // admit authenticates a guest. It returns a visit also with an error.
 func (s *Inviter) admit(ctx context.Context, in Visit) (*visit, error) {
-	v := &visit{Local: s.node,
-		Visitor: truststore.Visitor{Token: in.Secret, Claim: in.Claim, From: rpc.OriginOf(ctx).Guest}}
+	v := s.newVisit(ctx, in)
 	conf, err := v.checkToken()
+	if err == nil {
+		err = v.Env.Clock.Sleep(ctx, truststore.ContestLeft(v.Env, v.Token))
+	}
+	if err == nil { // Another machine may have shown the token meanwhile.
+		conf, err = v.checkToken()
+	}
 	if err != nil {
 		return v, err
 	}
@@ -255,6 +261,11 @@ func (s *Inviter) admit(ctx context.Context, in Visit) (*visit, error) {
 		v.inviter = local.Name
 	}
 	return v, err
+}
+
+func (s *Inviter) newVisit(ctx context.Context, in Visit) *visit {
+	return &visit{Local: s.node,
+		Visitor: truststore.Visitor{Token: in.Secret, Claim: in.Claim, From: rpc.OriginOf(ctx).Guest}}
 }
 
 // checkToken returns this node's cluster.conf if the token is valid. Its errors are fit for strangers.
@@ -271,6 +282,10 @@ func (v *visit) checkToken() (*config.Config, error) {
 	case errors.Is(err, truststore.ErrClaimed):
 		return nil, fmt.Errorf(`%w, at %s: run "haobox node invite" there; if that machine is not yours, `+
 			"revoke its token and change the passwords", err, strings.Join(v.guest.From, " or "))
+	case errors.Is(err, truststore.ErrContested):
+		v.logf("%v; they are %s and %s", err, strings.Join(v.guest.From, " or "), v.Address())
+		return nil, fmt.Errorf(`%w; the other is at %s: run "haobox node invite --from %s" there`,
+			err, strings.Join(v.guest.From, " or "), v.Address())
 	case errors.Is(err, truststore.ErrNotGuest):
 		return nil, fmt.Errorf(`%w, not for %s: run "haobox node invite --from %[2]s" there`, err, v.Address())
 	case errors.Is(err, truststore.ErrNotInvited):

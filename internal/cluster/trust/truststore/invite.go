@@ -40,6 +40,8 @@ type Guest struct {
 	By string `json:"by"`
 	// From are the addresses from which it may come. Without any, it belongs to the first that shows it.
 	From []string `json:"from,omitempty"`
+	// Networks are where that first machine must be. Without any, it may be anywhere.
+	Networks []netip.Prefix `json:"networks,omitempty"`
 	// Secret is true if the token never appears on a command line, so that knowing it is proof enough. Other users
 	// could have seen any other token, so that is accepted only from a privileged port, which proves root.
 	Secret bool `json:"secret,omitempty"`
@@ -74,6 +76,37 @@ type invitation struct {
 	Written time.Time `json:"written"`
 	// Claim is the hash of the Claim of the first Visitor that was let in.
 	Claim string `json:"claim,omitempty"`
+	// Claimed is when that was. It is set only if another machine could have been the first.
+	Claimed time.Time `json:"claimed,omitzero"`
+}
+
+// contestWindow is how long the first machine that shows a token without an address gets nothing. The invited machine
+// shows it as soon as it is on its command line. So one that has read it there, and was quicker, is found out by then.
+// Our choice: many round trips.
+const contestWindow = time.Second
+
+// contestLeft returns how much of the contestWindow is left.
+func (i invitation) contestLeft(now time.Time) time.Duration {
+	if age := now.Sub(i.Claimed); age >= 0 && age < contestWindow {
+		return contestWindow - age
+	}
+	return 0
+}
+
+// ContestLeft returns how long the visitor with a token must wait, and then show it again, before it gets anything.
+func ContestLeft(env platform.Env, token string) time.Duration {
+	var i invitation
+	_ = load(env.FS, inviteFile(token), &i) // ShowInvitation refuses one that cannot be read.
+	return i.contestLeft(env.Clock.Now())
+}
+
+// admitsFrom reports whether a visitor is at an address for which the invitation is good.
+func (g Guest) admitsFrom(v Visitor) bool {
+	if len(g.From) > 0 {
+		return slices.Contains(g.From, v.Address())
+	}
+	contains := func(p netip.Prefix) bool { return p.Contains(v.From.Addr().Unmap().WithZone("")) }
+	return len(g.Networks) == 0 || slices.ContainsFunc(g.Networks, contains)
 }
 
 // fits reports whether the invited node is known to have been in cluster.conf ever since the invitation. written is
@@ -206,14 +239,15 @@ func OpenInvitations(env platform.Env, conf *config.Config) (map[string]Guest, e
 var (
 	ErrNotInvited = errors.New("the token has been used, has expired or was revoked, " +
 		"or its node was removed from cluster.conf")
-	ErrNotGuest = errors.New("the token is for another machine")
-	ErrClaimed  = errors.New("the token belongs to another machine")
-	ErrNotRoot  = errors.New("the token is accepted only from a privileged port")
+	ErrNotGuest  = errors.New("the token is for another machine")
+	ErrClaimed   = errors.New("the token belongs to another machine")
+	ErrContested = errors.New("two machines have presented the token at the same time, so it has been revoked")
+	ErrNotRoot   = errors.New("the token is accepted only from a privileged port")
 )
 
 // ShowInvitation returns who is invited with the token of a visitor. The invitation belongs to that visitor from
-// now on. It stays open until EndInvitation, so a join can be repeated. With ErrNotGuest and ErrClaimed, it still
-// returns the Guest, whose From has the addresses that are accepted.
+// now on. It stays open until EndInvitation, so a join can be repeated. With ErrNotGuest, ErrClaimed and
+// ErrContested, it still returns the Guest, whose From has the addresses that are accepted.
 func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, error) {
 	invitationsMu.Lock()
 	defer invitationsMu.Unlock()
@@ -233,14 +267,22 @@ func ShowInvitation(env platform.Env, conf *config.Config, v Visitor) (Guest, er
 		return Guest{}, ErrNotInvited
 	case !i.Secret && !provesRoot:
 		return Guest{}, ErrNotRoot
+	case i.Claim != claim && !i.admitsFrom(v) && i.contestLeft(env.Clock.Now()) > 0:
+		if err := EndInvitation(env.FS, v.Token); err != nil {
+			return Guest{}, err
+		}
+		return i.Guest, ErrContested
 	case i.Claim != "" && i.Claim != claim:
 		return i.Guest, ErrClaimed
-	case len(i.From) > 0 && !slices.Contains(i.From, v.Address()):
+	case !i.admitsFrom(v):
 		return i.Guest, ErrNotGuest
 	case i.Claim != "":
 		return i.Guest, nil
 	}
 	i.Claim = claim
+	if len(i.From) == 0 && !i.Secret {
+		i.Claimed = env.Clock.Now()
+	}
 	if len(i.From) == 0 {
 		i.From = []string{v.Address()}
 	}

@@ -264,3 +264,31 @@ type jumped struct {
 }
 
 func (c jumped) Now() time.Time { return c.Clock.Now().Add(c.by) }
+
+// An invitation without an address is for the node's own network, and is void if two machines race for it.
+func TestInvitation_WithoutAnAddress(t *testing.T) {
+	onNode(t, func(t *testing.T, n *node) {
+		guest := Guest{New: true, Networks: []netip.Prefix{netip.MustParsePrefix("192.0.2.0/24")}}
+		want := func(what, token, from string, want error) {
+			t.Helper()
+			v := Visitor{Token: token, Claim: from, From: netip.AddrPortFrom(netip.MustParseAddr(from), 1023)}
+			if _, err := ShowInvitation(n.env.Env, n.conf(), v); !errors.Is(err, want) {
+				t.Errorf("%s: got %v, want %v", what, err, want)
+			}
+		}
+		raced := must(Invite(n.env.Env, n.conf(), guest, time.Hour)).Secret
+		want("another network", raced, "198.51.100.1", ErrNotGuest)
+		want("the quicker machine", raced, "192.0.2.66", nil)
+		if ContestLeft(n.env.Env, raced) <= 0 {
+			t.Error("the quicker machine need not wait")
+		}
+		want("the invited machine", raced, "192.0.2.2", ErrContested)
+		want("the quicker machine, after its wait", raced, "192.0.2.66", ErrNotInvited)
+
+		calm := must(Invite(n.env.Env, n.conf(), guest, time.Hour)).Secret
+		want("the invited machine", calm, "192.0.2.2", nil)
+		time.Sleep(ContestLeft(n.env.Env, calm))
+		want("a later machine", calm, "192.0.2.66", ErrClaimed)
+		want("the invited machine, after its wait", calm, "192.0.2.2", nil)
+	})
+}
