@@ -28,7 +28,7 @@ func (bc backupCommands) restore() *cli.Command {
 			"On a stopped or newly installed node, it restores the files and starts the cluster. " +
 			"It looks for the other nodes first, and joins them if they are running.",
 		Flags: []cli.Flag{
-			dryRunFlag(), jsonFlag(), yesFlag(), noFirewallFlag(),
+			dryRunFlag(), jsonFlag(), yesFlag(), noFirewallFlag(), passphraseFlag(),
 			&cli.BoolFlag{Name: "with-nodes", Usage: "replace the current list of nodes with that in the backup"},
 			&cli.BoolFlag{
 				Name:  "others-are-off",
@@ -46,7 +46,7 @@ func (bc backupCommands) restoreFile(c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	archive, err := backup.Open(bc.env.FS, c.Args().First())
+	archive, err := backup.Open(bc.env.FS, c.Args().First(), bc.protection(c))
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"path/filepath"
 	"slices"
@@ -27,8 +28,10 @@ import (
 	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/proc"
 )
 
 // Applet is the command.
@@ -46,7 +49,7 @@ luci [options] --unlock USER
 luci [options] --grant|--revoke USER|group:NAME|oidc-group:NAME PERMISSION ...
 luci [--state DIR] --add-token USER | --list-tokens | --revoke-token ID
 luci [options] --add-cluster [NODE=]HOST[:PORT] ...
-luci [--state DIR] --backup FILE | --restore FILE
+luci [--state DIR] [--passphrase-file FILE] --backup FILE | --restore FILE
 
 On a node, "haobox cluster luci enable" sets up luci for that cluster.
 
@@ -110,6 +113,8 @@ func (o options) flags() []cli.Flag {
 		option("fingerprint", "[NODE=]SHA256", "with --add-cluster: accept only these certificates"),
 		option("backup", "FILE", "back up luci's data to this file; - is standard output"),
 		option("restore", "FILE", "restore luci's data from this backup; - is standard input"),
+		option("passphrase-file", "FILE", "read the backup's passphrase from this file"),
+		option("no-encryption", "", "with --backup: write a plain archive, which gives root on all nodes"),
 		option("check-password", "", "check a system password for luci; systemd runs this"),
 	}
 }
@@ -123,7 +128,9 @@ func dispatch(ctx context.Context, env platform.Env, o options, given, words []s
 	case tokenErr != nil:
 		err = tokenErr
 	case o.has("backup") || o.has("restore"):
-		err = backUpOrRestore(env, o, given, words)
+		err = backUpOrRestore(ctx, env, o, given, words)
+	case o.has("passphrase-file") || o.has("no-encryption"):
+		err = errors.New("--passphrase-file and --no-encryption need --backup or --restore")
 	case o.has("admin") && !o.has("set-password"):
 		err = errors.New("--admin needs --set-password")
 	case o.has("fingerprint") && !o.has("add-cluster"):
@@ -214,9 +221,13 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 		n := luci.Node{Host: address, Port: ricci.Port}
 		if host, port, err := net.SplitHostPort(address); err == nil {
 			n.Host = host
-			n.Port, _ = strconv.Atoi(port) // A port that is not a number becomes 0, which server.Import refuses.
+			number, _ := strconv.ParseUint(port, 10, 32) // What is not a number becomes 0.
+			n.Port = int(number)
 		}
 		n.Name = cmp.Or(name, n.Host)
+		if n.Port < 1 || n.Port > math.MaxUint16 {
+			return fmt.Errorf("add the cluster: %s: the port must be from 1 to %d", n.Name, math.MaxUint16)
+		}
 		nodes = append(nodes, n)
 	}
 	questions := new(prompt.Prompter)
@@ -246,15 +257,16 @@ func addCluster(ctx context.Context, env platform.Env, server *luci.Server, o op
 }
 
 // backUpOrRestore copies the state directory to a file, or back. given and words are as for dispatch.
-func backUpOrRestore(env platform.Env, o options, given, words []string) error {
+func backUpOrRestore(ctx context.Context, env platform.Env, o options, given, words []string) error {
 	name, do, errFormat := "backup", lucistate.Backup, "back up %s to %s: %w"
 	if !o.has(name) {
 		name, do, errFormat = "restore", lucistate.Restore, "restore %s from %s: %w"
 	}
-	otherOptions := slices.ContainsFunc(given, func(option string) bool { return option != name && option != "state" })
+	allowed := []string{name, "state", "passphrase-file", "no-encryption"}
+	otherOptions := slices.ContainsFunc(given, func(option string) bool { return !slices.Contains(allowed, option) })
 	oneFile := o[name] != "" && len(words) == 0
 	if !oneFile || otherOptions {
-		return fmt.Errorf("--%s takes one file, and no option except --state", name)
+		return fmt.Errorf("--%s takes one file, and no option except --state and those for its encryption", name)
 	}
 	dir, err := filepath.Abs(o["state"])
 	file := o[name]
@@ -262,8 +274,16 @@ func backUpOrRestore(env platform.Env, o options, given, words []string) error {
 		file, err = filepath.Abs(file)
 	}
 	env.Log = env.Log.With(platform.AppletKey, "luci")
+	protection := passphrase.Source{FS: env.FS, None: o.has("no-encryption"), Typed: proc.IsTerminal(env.Stdin)}
+	if err == nil && o.has("passphrase-file") {
+		protection.File, err = filepath.Abs(o["passphrase-file"])
+	}
+	if o["restore"] != "-" { // Otherwise standard input has the backup.
+		questions := new(prompt.Prompter)
+		protection.Ask = func(what string) (string, error) { return questions.Secret(ctx, env, what) }
+	}
 	if err == nil {
-		err = do(env, dir, file)
+		err = do(env, dir, file, protection)
 	}
 	if err != nil {
 		return fmt.Errorf(errFormat, dir, file, err)

@@ -17,18 +17,19 @@ func TestBackup_NewMachine(t *testing.T) {
 		`</clusternodes></cluster>`
 	n1 := nodetest.New(t).Add("n1", conf)
 	c.must(password, "--set-password", "ann", "--admin")
-	c.must(nodetest.Password, "--add-cluster", "n1="+n1.Host)
+	c.must(nodetest.Password, "--add-cluster", "n1="+n1.Host,
+		"--fingerprint", strings.TrimSpace(n1.Run("ricci", "--fingerprint")))
 	r, file := c.start(), t.TempDir()+"/backup"
 	check(t, os.WriteFile(file, nil, 0o644))
-	c.must("", "--backup", file)
+	c.must(password, "--backup", file)
 	if mode := must(os.Stat(file)).Mode(); mode != 0o600 {
 		t.Errorf("the backup has the mode %v", mode)
 	}
-	if out, err := c.command("", "--restore", file).
+	if out, err := c.command(password, "--restore", file).
 		CombinedOutput(); err == nil || !strings.Contains(string(out), "stop it first") {
 		t.Errorf("a restore while luci runs: %v, %s", err, out)
 	}
-	first, piped := r.sees("login", "Password"), c.must("", "--backup", "-")
+	first, piped := r.sees("login", "Password"), c.must("", "--backup", "-", "--no-encryption")
 	r.stop()
 
 	n1.Write("/etc/cluster/cluster.conf", strings.Replace(conf, `version="1"`, `version="77"`, 1))

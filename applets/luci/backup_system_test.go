@@ -22,11 +22,11 @@ func TestBackup_AsRoot(t *testing.T) {
 	check(t, os.Chown(c.dir, owner, owner))
 	check(t, os.Chmod(roots, 0o700))
 	c.must(password, "--set-password", "ann")
-	c.must("", "--backup", roots+"/backup")
+	c.must(password, "--backup", roots+"/backup")
 	if info := must(os.Stat(roots + "/backup")); info.Mode() != 0o600 || info.Sys().(*syscall.Stat_t).Uid != 0 {
 		t.Errorf("the backup is %+v", info)
 	}
-	c.must("", "--restore", roots+"/backup")
+	c.must(password, "--restore", roots+"/backup")
 	check(t, filepath.WalkDir(c.dir, func(name string, e fs.DirEntry, err error) error {
 		info, public := must(os.Lstat(name)), name == c.dir || e.Name() == "cacert.pem"
 		if info.Mode()&0o077 != 0 && !public || info.Sys().(*syscall.Stat_t).Uid != owner {
@@ -37,7 +37,7 @@ func TestBackup_AsRoot(t *testing.T) {
 
 	before := string(must(os.ReadFile(roots + "/backup")))
 	check(t, os.Symlink(roots+"/backup", c.dir+"/link"))
-	out, err := c.command("", "--backup", roots+"/backup").CombinedOutput()
+	out, err := c.command(password, "--backup", roots+"/backup").CombinedOutput()
 	if err == nil || !strings.Contains(string(out), "permission denied") ||
 		string(must(os.ReadFile(roots+"/backup"))) != before {
 		t.Errorf("a backup with a link to a file of root: %v, %s", err, out)

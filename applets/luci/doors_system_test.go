@@ -44,7 +44,7 @@ type doors struct {
 func openDoors(t *testing.T) doors {
 	t.Helper()
 	c, network, a, b := newConsole(t), nodetest.New(t), nodetest.Address(), nodetest.Address()
-	d := doors{t: t}
+	d, add := doors{t: t}, []string{"--add-cluster", a, b}
 	for _, name := range []string{a, b} {
 		n := network.Add(name, fmt.Sprintf(doorsConf, a, b))
 		for file, text := range map[string]string{
@@ -57,9 +57,10 @@ func openDoors(t *testing.T) doors {
 		}
 		n.Join()
 		d.nodes = append(d.nodes, n)
+		add = append(add, "--fingerprint", strings.TrimSpace(n.Run("ricci", "--fingerprint")))
 	}
 	c.must(password, "--set-password", "ann", "--admin")
-	c.must(nodetest.Password, "--add-cluster", a, b)
+	c.must(nodetest.Password, add...)
 	token := regexp.MustCompile(`haobox_\w+`).FindString(c.must("", "--add-token", "ann", "--token-name", "ci"))
 	d.nodes[0].Write("/token", token)
 	d.luci = c.start()

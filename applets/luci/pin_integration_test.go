@@ -15,17 +15,19 @@ func TestAddCluster_Fingerprint(t *testing.T) {
 	node := nodetest.New(t).
 		Add("n1", `<cluster name="c" config_version="1"><clusternodes><clusternode name="n1" nodeid="1"/>
 </clusternodes></cluster>`)
-	add := func(print string) string {
-		cmd := node.Command(t.Context(), "luci", "--state", "/luci", "--add-cluster", "n1="+node.Host,
-			"--fingerprint", print)
+	add := func(options ...string) string {
+		cmd := node.Command(t.Context(),
+			append([]string{"luci", "--state", "/luci", "--add-cluster", "n1=" + node.Host}, options...)...)
 		cmd.Stdin = strings.NewReader(nodetest.Password + "\n")
 		out, _ := cmd.CombinedOutput() // the text says how it went
 		return string(out)
 	}
-	if out := add(strings.Repeat("0", 64)); !strings.Contains(out, "nothing was sent") || node.Asked() != "" {
-		t.Errorf("with another fingerprint: %s%s", out, node.Asked())
+	for _, options := range [][]string{nil, {"--fingerprint", strings.Repeat("0", 64)}} {
+		if out := add(options...); !strings.Contains(out, "nothing was sent") || node.Asked() != "" {
+			t.Errorf("with %q: %s%s", options, out, node.Asked())
+		}
 	}
-	if out := add("n1=" +
+	if out := add("--fingerprint", "n1="+
 		strings.TrimSpace(node.Run("ricci", "--fingerprint"))); !strings.Contains(out, "Added cluster c ") {
 		t.Errorf("with its fingerprint: %s", out)
 	}

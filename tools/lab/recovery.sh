@@ -14,14 +14,15 @@ section() {
 
 # attempt [SED] types the next command, with that mistake, and answers its question.
 attempt() {
-	local prompt command answer=y
+	local prompt command answer=y first=
 	read -r prompt command < <(sed "${1:-}" <<<"${commands[0]}")
 	case $command in
 	'') wrong "the page has too few commands" ;;
 	*TOKEN) command=$(grep -o 'haobox join .*' "$TMP/out" | tail -n 1) ;;
 	*password=*) answer=OTHER ;;
+	*'cluster backup'* | *'cluster restore'*) first="passphrase\\n" ;;
 	esac
-	T=150 run "${machine_of[$prompt]:-$prompt}" "cd /root; $command <<<${ANSWER:-$answer}"
+	T=150 run "${machine_of[$prompt]:-$prompt}" "cd /root; printf '$first${ANSWER:-$answer}\\n' | { $command; }"
 }
 advance() { commands=("${commands[@]:1}"); }
 type_next() {

@@ -146,7 +146,11 @@ func (x *scene) showCluster(ctx context.Context, nodes []*member) error {
 		if err := x.awaitRicci(ctx, m); err != nil {
 			return err
 		}
-		args = append(args, m.name+"="+x.ricciAddress(m))
+		fingerprint, err := x.command(ctx, m, "ricci", "--fingerprint")
+		if err != nil {
+			return err
+		}
+		args = append(args, m.name+"="+x.ricciAddress(m), "--fingerprint", m.name+"="+strings.TrimSpace(fingerprint))
 	}
 	return x.configureLuci(ctx, args...)
 }

@@ -199,7 +199,17 @@ func TestRestore(t *testing.T) {
 	n1.run(0, named, "config apply -")
 	n1.Must("clusvcadm", "-d", "a")
 	n1.run(1, "", "cluster backup "+config.Path, "is not a backup")
-	n1.run(0, "", "cluster backup /saved", "/etc/corosync/authkey", "/etc/cluster/secrets/zvm", api.SettingsFile)
+	const phrase = "long enough\n"
+	n1.run(1, "", "cluster backup /saved", "--passphrase-file", "--no-encryption")
+	n1.run(0, phrase, "cluster backup /locked")
+	n1.run(0, phrase, "cluster backup /locked") // It replaces the earlier one.
+	n1.run(1, "something else\n", "cluster restore /locked", "the passphrase is wrong")
+	n1.run(0, phrase, "cluster restore /locked", "unchanged")
+	n1.Write("/phrase", phrase)
+	n1.run(0, "", "cluster restore /locked --passphrase-file /phrase", "unchanged")
+	// Earlier releases wrote this kind.
+	n1.run(0, "", "cluster backup /saved --no-encryption", "/etc/corosync/authkey", "/etc/cluster/secrets/zvm",
+		api.SettingsFile)
 	info, err := os.Stat(filepath.Join(n1.Root, "saved"))
 	if err != nil || info.Mode().Perm() != 0o600 {
 		t.Fatalf("the backup: %v, %v", info, err)

@@ -1,10 +1,11 @@
 // Package backup saves in one archive what it takes to build a cluster again, and restores that.
 //
-// The archive is a tar file with gzip. Its files have the paths that they have on a node, so tar can read it too.
+// The archive is a tar file with gzip, which a passphrase encrypts. Its files have the paths that they have on a node.
 package backup
 
 import (
 	"archive/tar"
+	"bufio"
 	"bytes"
 	"cmp"
 	"compress/gzip"
@@ -27,6 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/fencing/ondemand"
 	"github.com/haobox/haobox/internal/hypervisor/zvm"
+	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -69,35 +71,43 @@ type file struct {
 	time time.Time
 }
 
-// DefaultName returns a name for a backup that is made now.
-func DefaultName(conf *config.Config, now time.Time) string {
-	return fmt.Sprintf("haobox-%s-v%d-%s.tar.gz", strings.ReplaceAll(conf.Name, "/", "_"), conf.Version,
-		now.Format("20060102-150405"))
+// defaultName returns a name for the backup.
+func (a *Archive) defaultName(encrypted bool) string {
+	name := fmt.Sprintf("haobox-%s-v%d-%s.tar.gz", strings.ReplaceAll(a.Conf.Name, "/", "_"), a.Conf.Version,
+		a.Time.Local().Format("20060102-150405"))
+	if encrypted {
+		name += ".enc"
+	}
+	return name
 }
 
 // Save writes a backup of this node's cluster to a file that only its owner can read. The cluster need not run. It
-// replaces an earlier backup of that name, but no other file. If name is "" or a directory, the file gets
-// DefaultName.
-func Save(env platform.Env, name string) (Summary, error) {
+// replaces an earlier backup of that name, but no other file. If name is "" or a directory, the file gets a name with
+// the time.
+func Save(env platform.Env, name string, protection passphrase.Source) (Summary, error) {
 	a, err := collect(env)
 	if err != nil {
 		return Summary{}, err
 	}
-	name = cmp.Or(name, DefaultName(a.Conf, a.Time.Local()))
+	name = cmp.Or(name, a.defaultName(!protection.None))
 	info, err := env.FS.Stat(name)
 	special := err == nil && !info.Mode().IsRegular()
 	switch {
 	case err == nil && info.IsDir(): // The default name has the time, so only a backup of this second can have it.
-		name = path.Join(name, DefaultName(a.Conf, a.Time.Local()))
+		name = path.Join(name, a.defaultName(!protection.None))
 	case name == "-" || special:
 		return Summary{}, fmt.Errorf("%s is not a regular file: name a file or a directory", name)
-	case err == nil && info.Size() > 0:
-		_, err = Open(env.FS, name)
-		if err != nil {
-			return Summary{}, fmt.Errorf("%s already exists and is not a backup: choose another name", name)
-		}
+	case err == nil && info.Size() > 0 && !isBackup(env.FS, name):
+		return Summary{}, fmt.Errorf("%s already exists and is not a backup: choose another name", name)
+	}
+	phrase, err := protection.New()
+	if err != nil {
+		return Summary{}, err
 	}
 	data, err := a.bytes()
+	if err == nil {
+		data, err = phrase.Encrypt(data)
+	}
 	if err == nil {
 		err = env.FS.WriteFile(name, data, 0o600)
 	}
@@ -106,6 +116,21 @@ func Save(env platform.Env, name string) (Summary, error) {
 	}
 	a.File = name
 	return a.Summary, nil
+}
+
+// isBackup reports whether a file is a backup, whatever passphrase it has.
+func isBackup(files platform.FS, name string) bool {
+	f, err := files.Open(name)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	file := bufio.NewReader(f)
+	if passphrase.Encrypted(file) {
+		return true
+	}
+	_, err = read(file)
+	return err == nil
 }
 
 // collect reads all that goes into a backup from this node. Of the key, the decision files and the named files, it
@@ -248,13 +273,17 @@ func (a *Archive) bytes() ([]byte, error) {
 }
 
 // Open reads a backup, and checks that it is whole.
-func Open(files platform.FS, name string) (*Archive, error) {
+func Open(files platform.FS, name string, protection passphrase.Source) (*Archive, error) {
 	f, err := files.Open(name)
 	if err != nil {
 		return nil, fmt.Errorf("read the backup: %w", err)
 	}
 	defer f.Close()
-	a, err := read(f)
+	plain, err := protection.Decrypt(f, 2*maxSize) // That leaves room for data that gzip cannot compress.
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	a, err := read(plain)
 	if err != nil {
 		return nil, fmt.Errorf(`%s is damaged, or was not made by "haobox cluster backup" (%w); `+
 			`"haobox config apply" takes a cluster.conf`, name, err)

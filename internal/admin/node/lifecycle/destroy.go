@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -179,7 +180,8 @@ func (r *Retirement) saveBackup(ctx context.Context, env platform.Env) error {
 	if err != nil {
 		return fmt.Errorf("create the backup directory: %w", err)
 	}
-	saved, err := backup.Save(env, backupDir)
+	// The file stays where its secrets have been, and only root can read it.
+	saved, err := backup.Save(env, backupDir, passphrase.Source{None: true})
 	if err != nil {
 		return fmt.Errorf("create the backup: %w", err)
 	}

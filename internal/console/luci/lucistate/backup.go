@@ -25,10 +25,11 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/platform"
 )
 
-// A backup is a tar file with gzip. It has formatFile, and then the files of the state folder.
+// A backup is a tar file with gzip, which a passphrase encrypts. It has formatFile, and then the state folder.
 const (
 	formatFile = ".luci-backup"
 	formatText = "haobox luci backup, format 1\n"
@@ -239,7 +240,7 @@ func writeSecret(file string, text []byte) error {
 
 // Backup writes the state in dir to file, or to standard output for "-". Root writes the file with its own rights.
 // It reads the folder with those of its owner, who could otherwise plant a link to a file that only root may read.
-func Backup(env platform.Env, dir, file string) error {
+func Backup(env platform.Env, dir, file string, protection passphrase.Source) error {
 	var owner syscall.Stat_t
 	err := syscall.Stat(env.FS.Path(dir), &owner)
 	if err == nil {
@@ -254,6 +255,10 @@ func Backup(env platform.Env, dir, file string) error {
 	if err := checkTarget(env, dir, file); err != nil {
 		return err
 	}
+	phrase, err := protection.New()
+	if err != nil {
+		return err
+	}
 	callerUID, callerGID := os.Geteuid(), os.Getegid()
 	write := func() error {
 		all, err := snapshot(os.DirFS(env.FS.Path(dir)))
@@ -261,6 +266,9 @@ func Backup(env platform.Env, dir, file string) error {
 			return err
 		}
 		packed, err := all.pack(env.Clock.Now())
+		if err == nil {
+			packed, err = phrase.Encrypt(packed)
+		}
 		if err != nil {
 			return err
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -95,7 +96,7 @@ func TestRestore_WritesOnlyTheFolder(t *testing.T) {
 		{with(tar.Header{Name: "users/new/below"}), "nothing was changed"},
 	} {
 		if err := Restore(env.WithStdin(tc.backup), "/state",
-			"-"); err == nil || !strings.Contains(err.Error(), tc.why) {
+			"-", passphrase.Source{}); err == nil || !strings.Contains(err.Error(), tc.why) {
 			t.Errorf("got %v, want %q", err, tc.why)
 		}
 		if diff := cmp.Diff(before, contents(t, env.Root)); diff != "" {
@@ -155,12 +156,14 @@ func TestBackup_Refusals(t *testing.T) {
 	for file, why := range map[string]string{
 		"/link": "not a plain file", "/state/backup": "in the state directory", "/no/backup": "no such",
 	} {
-		if err := Backup(env.Env, "/state", file); err == nil || !strings.Contains(err.Error(), why) {
+		err := Backup(env.Env, "/state", file, passphrase.Source{None: true})
+		if err == nil || !strings.Contains(err.Error(), why) {
 			t.Errorf("%s: got %v, want %q", file, err, why)
 		}
 	}
 	defer must(lockState(env.Env, "/state", syscall.LOCK_EX))()
-	if _, err := Use(env.Env, "/state"); err == nil || Backup(env.Env, "/state", "-") == nil {
+	if _, err := Use(env.Env, "/state"); err == nil ||
+		Backup(env.Env, "/state", "-", passphrase.Source{None: true}) == nil {
 		t.Error("luci uses the folder during a restore")
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/internal/console/luci"
+	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -91,7 +92,7 @@ func restoreUnfinished(dir string) bool { return exists(dir+decided) || exists(d
 
 // Restore replaces the state in dir by the backup in file, or on standard input for "-".
 // Root opens the file, and then enterState makes it the folder's owner for all else.
-func Restore(env platform.Env, dir, file string) error {
+func Restore(env platform.Env, dir, file string, protection passphrase.Source) error {
 	from := env.Stdin
 	if file != "-" {
 		f, err := env.FS.Open(file)
@@ -100,6 +101,10 @@ func Restore(env platform.Env, dir, file string) error {
 		}
 		defer f.Close()
 		from = f
+	}
+	from, err := protection.Decrypt(from, 2*maxBackupSize) // That leaves room for tar's headers.
+	if err != nil {
+		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	if err := enterState(env, dir); err != nil {
 		return err
