@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -80,20 +79,7 @@ func TestKey(t *testing.T) {
 			for _, n := range l.Nodes {
 				l.serveAPI(n)
 			}
-			// Without any secret, the nodes cannot tell each other from strangers until they have the same staged key.
-			for _, id := range []int{1, 1, 2, 1} {
-				if out, err := sh(id, l.bin+" haobox security key", ""); err == nil ||
-					!strings.Contains(out, "authkey.new") {
-					t.Fatalf("a member without the cluster's secret has set a key: %v, %s", err, out)
-				}
-			}
-			staged, err := sh(1, "cat "+localnode.StagedKeyPath, "")
-			if err == nil {
-				_, err = sh(2, "cat >"+localnode.StagedKeyPath, staged)
-			}
-			if err != nil {
-				t.Fatal(err)
-			}
+			// cluster.conf has no password, so the first key travels by a first contact.
 			for range 2 { // the second time, one secret key follows another
 				if out, err := sh(1, l.bin+" haobox security key",
 					""); err != nil || !strings.Contains(out, "2 nodes use a new key now\n") {

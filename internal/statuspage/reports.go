@@ -30,6 +30,7 @@ const (
 	KindLinkMTU          api.ProblemKind = "link-mtu"
 	KindEventsOff        api.ProblemKind = "events-off"
 	KindNoSecretKey      api.ProblemKind = "no-secret-key"
+	KindKeyExposed       api.ProblemKind = "key-exposed"
 	KindSSIMemberAway    api.ProblemKind = "ssi-member-away"
 	KindOutsider         api.ProblemKind = "outsider"
 	KindNoReport         api.ProblemKind = "no-report"

@@ -52,10 +52,7 @@ unreplicated() {
 # replicated N [DATA]: the same, after "haobox service add" has replicated that database.
 replicated() {
 	unreplicated "$@"
-	add() { T=90 on n1 haobox service add db --yes --postgres "$DATA" --ip "$NET.120/24"; }
-	add 2>&1 | grep 'haobox security key' || wrong "haobox service add does not ask for a key"
-	T=60 on n1 haobox security key || wrong "no key"
-	add || wrong "haobox service add has failed"
+	T=90 on n1 haobox service add db --yes --postgres "$DATA" --ip "$NET.120/24" || wrong "haobox service add has failed"
 }
 
 # field NODE NAME prints that field of the replication, as a node knows it.

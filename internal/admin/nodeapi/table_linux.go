@@ -169,6 +169,9 @@ func Table(node clusterops.Local) rpc.Table {
 		rekey.Discard.Handle(key.Discard),
 		rekey.Install.Handle(key.Install),
 		rekey.Await.Handle(key.Await),
+		keystore.RenewKey.Handle(key.Renew),
+		peer.OfferKey.Handle(key.Stage),
+		peer.FetchKey.Handle(key.Give),
 
 		// Creating a cluster, adding nodes, and trust
 		setup.Init.Handle(setup.InitOn(node.Node)),

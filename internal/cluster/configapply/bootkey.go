@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -122,6 +123,31 @@ func (p *preparation) recallKey(ctx context.Context, conf *config.Config) error 
 		r.Set(secrets.KeyID, nil, secrets.Origin{Adopted: true}) // An entry without a value means a lost key.
 		return nil
 	})
+}
+
+// fetchKey asks the other nodes for the key, if this node has no key file. It reports whether it has written one,
+// which then counts like a copy by a person. Only a first key is handed out, and only to a node that has not had it.
+func (p *preparation) fetchKey(ctx context.Context) bool {
+	conf, err := p.loadOwn()
+	if err != nil || p.reloading || !localnode.ManagesKey(p.Env, conf) {
+		return false
+	}
+	if _, err := p.Env.FS.Lstat(secrets.KeyPath); !errors.Is(err, fs.ErrNotExist) {
+		return false
+	}
+	nodes := peer.Client{Env: p.Env, Conf: conf, FirstContact: true}
+	for _, r := range peer.CallAll(ctx, nodes, nodes.Others(ctx), peer.FetchKey, rpc.None{}) {
+		if r.Err != nil || !corosyncconf.KeyFits(int64(len(r.Out.Key))) {
+			continue // The reason to stay out says how to copy the key.
+		}
+		if err := p.write(secrets.KeyPath, r.Out.Key, secrets.KeyID.Mode()); err != nil {
+			p.infof("save the key of node %s: %v", r.Node, err)
+			return false
+		}
+		p.infof("fetched the cluster's key from node %s", r.Node)
+		return true
+	}
+	return false
 }
 
 // howToGetKey returns the remedy for a lost key. Any other node serves as the example to copy it from.

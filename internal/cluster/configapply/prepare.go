@@ -149,6 +149,9 @@ func (p *preparation) replaceSample(ctx context.Context) error {
 // run configures the node, and keeps it out of the cluster if a check returns a *stayout.Reason.
 func (p *preparation) run(ctx context.Context) error {
 	err := p.configure(ctx)
+	if errors.As(err, new(*stayout.Reason)) && p.fetchKey(ctx) {
+		err = p.configure(ctx)
+	}
 	booting := p.unattended && !p.reloading
 	switch {
 	case err == nil:

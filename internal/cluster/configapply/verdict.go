@@ -227,8 +227,8 @@ func (s situation) removed(r reply) *lineage.Evidence {
 	return refusal(r.Mark, text, wipeRemedy)
 }
 
-// copyKeyCommand returns the command with which an administrator fetches the key of another machine. The nodes never
-// send the key themselves, or whoever has an old key could get the new one.
+// copyKeyCommand returns the command with which an administrator fetches the key of another machine. The nodes send it
+// only to a newcomer (see fetchKey), or whoever has an old key could get the new one.
 func copyKeyCommand(host string) string {
 	if strings.Contains(host, ":") {
 		host = "[" + host + "]"

@@ -37,8 +37,11 @@ type State struct {
 	Edited []secrets.Entry `json:"edited,omitempty"`
 }
 
-// Entries returns all that the node has or should have, recorded or not.
-func (s State) Entries() []secrets.Entry { return append(s.Record.Of(), s.Found...) }
+// Entries returns all that the node has or should have, recorded or not. That excludes the notes on who has the key.
+func (s State) Entries() []secrets.Entry {
+	s.Record.Forget(secrets.KeyHolder, secrets.ExposedKey)
+	return append(s.Record.Of(), s.Found...)
+}
 
 // State reads what this node has. conf may be nil. The error is that of reading the record, and state then has what
 // could be read.

@@ -56,7 +56,7 @@ func recordedKey(env platform.Env, conf *config.Config) secrets.Entry {
 
 // ErrNoSecret means that members have nothing to prove themselves with.
 var ErrNoSecret = errors.New("the cluster has neither a secret key nor a password in cluster.conf: " +
-	`create a key with "haobox security key"`)
+	`start all nodes, which then create a key, or run "haobox security key"`)
 
 // SecretKey returns corosync's key, or nil if this node has none that is secret. A key is
 // no secret if other users can read it, or if it is made from the cluster's name. conf may be nil.
@@ -91,7 +91,7 @@ func HasSecret(env platform.Env, conf *config.Config) bool { return Secret(env, 
 
 // Secret returns the cluster's secret. It is made from corosync's key, or else from all passwords of conf. It is nil
 // if there are none, or if this node has lost the key. conf must not be nil.
-func Secret(env platform.Env, conf *config.Config) (all []byte) {
+func Secret(env platform.Env, conf *config.Config) []byte {
 	if key := SecretKey(env, conf); key != nil {
 		derived := DeriveKey(key)
 		return derived[:]
@@ -99,6 +99,11 @@ func Secret(env platform.Env, conf *config.Config) (all []byte) {
 	if recordedKey(env, conf).Exists() {
 		return nil // The cluster has a key, so this node must not fall back to the weaker passwords.
 	}
+	return PasswordSecret(conf)
+}
+
+// PasswordSecret returns the secret that is made from all passwords that conf spells out, or nil if it has none.
+func PasswordSecret(conf *config.Config) (all []byte) {
 	// PublicKey is made from the cluster's name. It is not secret, and only ties the result to this cluster.
 	for _, k := range PasswordKeys(DeriveKey([]byte(corosyncconf.PublicKey(conf.Name))), conf) {
 		all = append(all, k[:]...)
@@ -112,7 +117,7 @@ func Secret(env platform.Env, conf *config.Config) (all []byte) {
 //  1. The secret that is made from corosync's key.
 //  2. Only without such a key, the secrets made from the passwords of conf, of the running configuration and of
 //     cluster.conf. These differ while a change of a password is under way.
-//  3. The secret of a staged key, if its change is under way, or if it is the first key of this member.
+//  3. The secret of a staged key, if its change is under way.
 func Secrets(env platform.Env, conf *config.Config) (all [][]byte) {
 	addKey := func(key []byte) {
 		if key != nil {
@@ -132,21 +137,9 @@ func Secrets(env platform.Env, conf *config.Config) (all [][]byte) {
 	all = slices.DeleteFunc(all, func(secret []byte) bool { return secret == nil })
 	if staged := secretKeyIn(env, conf, StagedKeyPath); staged != nil {
 		id, _ := env.FS.ReadFile(StagedIDPath) // Without the file, no change is under way.
-		if string(id) == KeyID(staged) || awaitsFirstKey(env, conf, all) {
+		if string(id) == KeyID(staged) {
 			addKey(staged)
 		}
 	}
 	return all
-}
-
-// awaitsFirstKey reports whether this member has never had a secret. It then gets its first key from a person, who
-// copies it. known are the secrets that it accepts otherwise. conf may be nil.
-func awaitsFirstKey(env platform.Env, conf *config.Config, known [][]byte) bool {
-	if recordedKey(env, conf).Exists() {
-		return false
-	}
-	if len(known) == 0 {
-		return true
-	}
-	return conf != nil && !HasSecret(env, conf)
 }

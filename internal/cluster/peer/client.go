@@ -40,6 +40,8 @@ type Client struct {
 	Conf *config.Config
 	// Local gets the calls to this node itself. If it is nil, they take the same way as all others.
 	Local rpc.Endpoint
+	// FirstContact makes the calls without the cluster's secret, which is enough only for OfferKey and FetchKey.
+	FirstContact bool
 
 	// Status is the view of the cluster engine, such as corosync, which has the nodes' addresses. If it is nil, the
 	// client asks for it.

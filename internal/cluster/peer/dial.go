@@ -67,12 +67,12 @@ func (n node) links(ctx context.Context) []string {
 	return listed.Names()
 }
 
-// allAddresses returns those of all nodes' links. It leaves out names that cannot be resolved.
-func (c Client) allAddresses(ctx context.Context) (all []netip.Addr) {
+// addressesOf returns the addresses of all links of some nodes. It leaves out names that cannot be resolved.
+func (c Client) addressesOf(ctx context.Context, names []string) (all []netip.Addr) {
 	c.Status = c.addressBook(ctx)
 	var links []string
-	for _, n := range c.Conf.Nodes {
-		links = append(links, node{c, n.Name}.links(ctx)...)
+	for _, name := range names {
+		links = append(links, node{c, name}.links(ctx)...)
 	}
 	resolve := func(link string) ([]netip.Addr, error) { return host.Addresses(ctx, c.Env.Runner, link) }
 	for _, r := range each(links, resolve) {
@@ -86,6 +86,9 @@ func (c Client) allAddresses(ctx context.Context) (all []netip.Addr) {
 // connect returns a connection on which the node has proved who it is. own is the name of this one.
 func (n node) connect(ctx context.Context, own string) (net.Conn, error) {
 	keys := Keys(n.Env, n.Conf)
+	if n.FirstContact {
+		keys = []Key{firstContactKey(n.Conf)}
+	}
 	if len(keys) == 0 {
 		return nil, localnode.ErrNoSecret
 	}

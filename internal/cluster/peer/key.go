@@ -15,6 +15,7 @@ import (
 	"crypto/hkdf"
 	"crypto/rand"
 	"crypto/sha256"
+	"crypto/subtle"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -90,6 +91,10 @@ func (k Key) in(keys []Key) bool {
 func (k Key) ServerName() string {
 	const size = 16 // In hexadecimal, that fits into a label of a host name, which has at most 63 characters.
 	return hex.EncodeToString(DeriveKey(k, "server name")[:size]) + nameSuffix
+}
+
+func (k Key) isNamed(serverName string) bool {
+	return subtle.ConstantTimeCompare([]byte(k.ServerName()), []byte(serverName)) == 1
 }
 
 // TLS returns the configuration for either end of a connection. It accepts only a peer that has the same key. name is

@@ -7,7 +7,6 @@ package peer
 import (
 	"cmp"
 	"context"
-	"crypto/subtle"
 	"crypto/tls"
 	"net"
 	"net/http"
@@ -51,6 +50,8 @@ type Credentials struct {
 	// count only from a privileged port at one of Sources, which are the addresses of the nodes.
 	Weak    []Key        `json:"weak,omitempty"`
 	Sources []netip.Addr `json:"sources,omitempty"`
+	// FirstContact admits a node that has no key yet.
+	FirstContact FirstContact `json:"first_contact,omitzero"`
 }
 
 // GetCredentials is how ricci's listener gets the Credentials from the worker.
@@ -79,34 +80,41 @@ func (h Host) Credentials(ctx context.Context, _ rpc.None) (Credentials, error) 
 		return c, nil
 	}
 	c.Node, _ = localnode.LocalName(ctx, h.Env, conf) // The keys work without a name.
-	if len(c.Weak) > 0 && localnode.StackOf(h.Env).HasNetwork() {
-		c.Sources = Client{Env: h.Env, Conf: conf}.allAddresses(ctx)
+	if !localnode.StackOf(h.Env).HasNetwork() {
+		return c, nil
 	}
+	if len(c.Weak) > 0 {
+		var names []string
+		for _, n := range conf.Nodes {
+			names = append(names, n.Name)
+		}
+		c.Sources = Client{Env: h.Env, Conf: conf}.addressesOf(ctx, names)
+	}
+	c.FirstContact = h.firstContact(ctx, conf, c.Node)
 	return c, nil
 }
 
 // find returns the key that has a server name, or nil if there is none for a client at this address.
 func (c Credentials) find(serverName string, from net.Addr) Key {
-	rootOnNode := c.isRootOnNode(from)
+	rootOnNode := isRootAt(c.Sources, from)
 	for _, k := range c.Keys {
-		named := subtle.ConstantTimeCompare([]byte(k.ServerName()), []byte(serverName)) == 1
 		allowed := rootOnNode || !k.in(c.Weak)
-		if named && allowed {
+		if k.isNamed(serverName) && allowed {
 			return k
 		}
 	}
 	return nil
 }
 
-// isRootOnNode reports whether a client's address shows that it is root on one of the nodes: it is a privileged port
-// at a node's address. A unix socket counts too. The nodes use one if they all share one machine.
-func (c Credentials) isRootOnNode(from net.Addr) bool {
+// isRootAt reports whether a client's address shows that it is root on a machine that has one of some addresses: it is
+// a privileged port there. A unix socket counts too. The nodes use one if they all share one machine.
+func isRootAt(addresses []netip.Addr, from net.Addr) bool {
 	if from.Network() == "unix" {
 		return true
 	}
 	source, _ := from.(*net.TCPAddr)
 	privileged := source != nil && source.Port < FirstUserPort
-	return privileged && slices.Contains(c.Sources, gate.Address(from.String()))
+	return privileged && slices.Contains(addresses, gate.Address(from.String()))
 }
 
 // Keyring finds the key that a client asks for. It never decides by credentials that are older than the question, so

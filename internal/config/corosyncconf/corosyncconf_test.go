@@ -106,7 +106,7 @@ func TestTranslate_Crypto(t *testing.T) {
 		cipher, key string // key: "public", "file" or ""
 		note        string
 	}{
-		{"new, without a key", "", corosyncconf.Options{}, "aes256", "public", "not secret; \"haobox security key\""},
+		{"new, without a key", "", corosyncconf.Options{}, "aes256", "public", "the cluster creates one"},
 		{"new, with a key", "", corosyncconf.Options{HaveKey: true}, "aes256", "file", ""},
 		{"plain text so far", "", corosyncconf.Options{Crypto: plain}, "none", "",
 			"plain text, which the next releases of corosync refuse; run \"haobox security key\""},

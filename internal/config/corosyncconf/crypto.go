@@ -1,6 +1,6 @@
 // This file chooses the cipher, the hash and the key in corosync.conf. The key comes from a key file. Without one, the
-// nodes use the "public key", which anybody can derive from the cluster's name. It is a shared key that is not secret,
-// and not half of a key pair.
+// nodes first meet with the "public key", which anybody can derive from the cluster's name, and then replace it. It is
+// a shared key that is not secret, and not half of a key pair.
 //
 // A translator turns cluster.conf (t.c) into corosync.conf. Its options (t.o) say what is known about this node:
 // HaveKey that the key file exists, and MustEncrypt that its corosync refuses plain text. SecAuth is the attribute of
@@ -131,8 +131,8 @@ func (t *translator) crypto(totem *xmldoc.Element, cluster string) {
 	}
 	if t.c.Totem.SecAuth && !inUse.Plain() { // Otherwise noteCrypto has reported a more basic fault.
 		t.note(t.c.Doc.Root.Pos(),
-			"there is no key %s: cluster traffic is encrypted with a key derived from the cluster's name, "+
-				`which is not secret; "haobox security key" creates one for all nodes`, file)
+			"there is no key %s yet: the cluster creates one when all its nodes have joined, and until then "+
+				"encrypts its traffic with a key derived from its name, which is not secret", file)
 	}
 	t.key("key", PublicKey(cluster))
 }

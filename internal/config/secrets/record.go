@@ -32,6 +32,14 @@ const (
 	File Kind = "file"
 )
 
+// These kinds say who has corosync's key. Their values are IDs of keys.
+const (
+	// KeyHolder is a node that has been a member with a first key.
+	KeyHolder Kind = "key-holder"
+	// ExposedKey is a key that a removed node knows.
+	ExposedKey Kind = "exposed-key"
+)
+
 // These limits are our choice.
 const (
 	// maxAncestors is how many earlier generations an entry remembers.
@@ -48,6 +56,9 @@ type ID struct {
 
 // KeyID names corosync's key.
 var KeyID = ID{Key, KeyPath}
+
+// ExposedKeyID names the only entry of its kind.
+var ExposedKeyID = ID{ExposedKey, KeyPath}
 
 // String returns words for a sentence. An Entry is printed in the same way, so its value stays out of logs.
 func (id ID) String() string { return fmt.Sprintf("the %s %s", id.Kind, id.Name) }

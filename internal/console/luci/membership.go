@@ -228,7 +228,8 @@ func (r memberPages) removeStopped(names []string) error {
 	if !r.confirmed(noWord) {
 		return r.confirmRemoval(names, []string{
 			"The nodes are removed from cluster.conf, with their fence entries and their places in failover domains.",
-			"They lose their copies of the cluster's secrets and all trust, and the cluster gets a new key."})
+			"They lose their copies of the cluster's secrets and all trust.",
+			"The cluster changes its key by itself when all its other nodes are running again."})
 	}
 	r.action = "Remove nodes " + strings.Join(names, ", ")
 	if err := r.submitNodes(b, doc); err != nil {

@@ -125,6 +125,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindRingStalled:      all(f.doctor, logs),
 		statuspage.KindWorkerHangs:      all(f.openNode, logs),
 		statuspage.KindDaemonHangs:      all(f.openNode, logs),
+		statuspage.KindKeyExposed:       page("Make a Key", "new-key"),
 		statuspage.KindNoSecretKey:      page("Make a Key", "new-key"),
 		statuspage.KindProgramReplaced:  onNode("restart-daemons"),
 		statuspage.KindSecretMissing:    page("Set the Secret", "secret"),

@@ -78,15 +78,29 @@ func Corosync(node string, differences []string) []api.Problem {
 			"any remaining difference needs a restart of corosync")
 }
 
-// NoKey is the problem of a cluster without a secret key. Its level is Good: cman's clusters had
-// no key either, and a cluster survives all failures without one.
+// NoKey is the problem of a cluster without a secret key. Its level is Good, because it ends by itself when all nodes
+// are running. KeyNotReplaced reports it if that fails.
 func NoKey(conf *config.Config, file string) []api.Problem {
-	remedy := `create one for all nodes with "haobox security key"`
+	remedy := `start all nodes, which then create one, or run "haobox security key"`
 	if !conf.Totem.SecAuth {
 		remedy = "remove secauth from cluster.conf, then " + remedy
 	}
 	return []api.Problem{{Level: api.LevelGood, Kind: statuspage.KindNoSecretKey, Remedy: remedy,
 		Text: "there is no secret key " + file + " in use: others on the network can read and forge cluster traffic"}}
+}
+
+// KeyExposed is the problem of a cluster that has not yet replaced the key of a removed node.
+func KeyExposed() []api.Problem {
+	return []api.Problem{{Level: api.LevelBusy, Kind: statuspage.KindKeyExposed,
+		Text:   "a removed node still knows the cluster's key, which gives root on all nodes",
+		Remedy: `start all nodes, which then change it, or run "haobox security key --force"`}}
+}
+
+// KeyNotReplaced is the problem of a node that keeps failing to replace a key which others know.
+func KeyNotReplaced(node string, err error) []api.Problem {
+	return problem(statuspage.KindKeyExposed, node,
+		fmt.Sprintf("others than the nodes know the cluster's key, and %s cannot replace it: %v", node, err),
+		`fix that, then wait or run "haobox security key"`)
 }
 
 // Outsider describes a machine that takes itself for a node, but cannot join. That is only a note, unless the machine

@@ -545,7 +545,7 @@ guests() {
 
 # set_up N FILE: what an earlier join left on the disks of N machines.
 set_up() {
-	local k etc units=haobox-cluster.target haobox=$LAB_BUILD/usr/sbin/haobox
+	local k etc key units=haobox-cluster.target haobox=$LAB_BUILD/usr/sbin/haobox
 	# Releases without the target have their units enabled one by one.
 	if [ ! -e "$LAB_BUILD/usr/lib/systemd/system/$units" ]; then
 		units="corosync $(cd "$LAB_BUILD/usr/lib/systemd/system" && echo haobox-*.service)"
@@ -556,10 +556,14 @@ set_up() {
 		units=${units/haobox-qdiskd.service/}
 	fi
 	: >"$LAB_DIR/cluster"
+	key="first key $(head -c 123 /dev/urandom | od -An -v -tx1 | tr -d ' \n')"
 	for k in $(seq "$1"); do
 		etc=$LAB_DIR/n$k/upper/etc
 		mkdir -p "$etc/cluster" "$etc/corosync" "$LAB_DIR/n$k/upper/var/log/cluster"
 		install -m 640 "$2" "$etc/cluster/cluster.conf"
+		if [ -z "${LAB_KEYLESS:-}" ] && [ ! -e "$etc/corosync/authkey" ]; then
+			printf %s "$key" | install -m 400 /dev/stdin "$etc/corosync/authkey"
+		fi
 		# The second spelling is that of commits from before 0.3.0, with which some benches compare.
 		"$haobox" config corosync --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null ||
 			"$haobox" corosync-conf --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null ||

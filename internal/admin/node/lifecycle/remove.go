@@ -364,7 +364,7 @@ func (d departure) plan(more ...string) (lines []string) {
 	lines = append(lines, more...)
 	if d.absent != nil {
 		return append(lines, "The machine's access is revoked. The key cannot change until "+
-			strings.Join(d.absent, ", ")+" is back, so this command will have to be repeated.")
+			strings.Join(d.absent, ", ")+" is back, and then changes by itself.")
 	}
 	return append(lines, "The machine's access is revoked, and the cluster gets a new key.")
 }

@@ -43,7 +43,20 @@ const (
 	holderLimit = 3 * time.Second
 	// leaveLimit bounds the wait for the engine to confirm that the group is left. Our choice.
 	leaveLimit = 10 * time.Second
+	// unaskedLimit is how long the lock is waited for while its holder is Unasked, and unaskedPause the time between
+	// two attempts. Our choice: such work takes seconds.
+	unaskedLimit = time.Minute
+	unaskedPause = 300 * time.Millisecond
 )
+
+// Unasked begins the title of short work that the cluster does by itself. Nobody can plan for that, so others wait for
+// its end instead of being refused.
+const Unasked = "an automatic "
+
+// unaskedError is the refusal by a holder that is Unasked.
+type unaskedError struct{ error }
+
+func (e unaskedError) Unwrap() error { return e.error }
 
 // lock is the hold of this process on the lock. Both parts end with the process, so it is never left behind.
 type lock struct {
@@ -59,10 +72,19 @@ func (l *lock) release() {
 	l.allowExit()
 }
 
-// acquire takes the lock without waiting for its holder. title is for those who are refused. If the cluster is not
-// running on this node, the file lock is enough. acquire also returns what it has found out about the node and its
-// cluster, even with an error.
-func acquire(ctx context.Context, env platform.Env, title string) (*lock, nodeView, error) {
+// acquire takes the lock, and waits only for a holder that is Unasked. title is for those who are refused. If the
+// cluster is not running on this node, the file lock is enough. acquire also returns what it has found out about the
+// node and its cluster, even with an error.
+func acquire(ctx context.Context, env platform.Env, title string) (l *lock, here nodeView, err error) {
+	for waited := time.Duration(0); ; waited += unaskedPause {
+		l, here, err = tryAcquire(ctx, env, title)
+		if !errors.As(err, new(unaskedError)) || waited >= unaskedLimit || env.Clock.Sleep(ctx, unaskedPause) != nil {
+			return l, here, err
+		}
+	}
+}
+
+func tryAcquire(ctx context.Context, env platform.Env, title string) (*lock, nodeView, error) {
 	here := locate(ctx, env)
 	f, unlock, err := lockPath(env, lockFile, unix.F_OFD_SETLK)
 	if errors.Is(err, unix.EAGAIN) {
@@ -238,5 +260,9 @@ func (q *queue) advance(self cluster.Member, v cluster.View) bool {
 // busy returns the error for a lock that is taken. The title comes from another process, so it is cleaned and cut.
 func busy(title, node string) error {
 	title = strings.Join(strings.FieldsFunc(title, unicode.IsControl), " ")
-	return fmt.Errorf("%.200s is in progress on %s: %w", cmp.Or(title, "another operation"), node, ErrBusy)
+	err := fmt.Errorf("%.200s is in progress on %s: %w", cmp.Or(title, "another operation"), node, ErrBusy)
+	if strings.HasPrefix(title, Unasked) {
+		return unaskedError{err}
+	}
+	return err
 }

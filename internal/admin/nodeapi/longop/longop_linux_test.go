@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
@@ -14,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -211,6 +213,38 @@ func TestLock_IsSharedOnlyWithSteps(t *testing.T) {
 	if _, err := b.start(t.Context()); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestLock_WaitsOnlyForUnaskedWork(t *testing.T) {
+	t.Parallel()
+	env := newBench(t, Policy{}, "", "").Node.Env
+	for title, want := range map[string]error{"a person's change": ErrBusy, Unasked + "change": nil} {
+		_, release, err := Lock(t.Context(), env, title)
+		if err != nil {
+			t.Fatal(err)
+		}
+		waiter := env
+		waiter.Clock = releasingClock{env.Clock, release}
+		_, releaseSecond, err := Lock(t.Context(), waiter, "another change")
+		if !errors.Is(err, want) {
+			t.Fatalf("during %s: got %v, want %v", title, err, want)
+		}
+		if err == nil {
+			release = releaseSecond
+		}
+		release()
+	}
+}
+
+// releasingClock ends the hold of the lock when somebody begins to wait.
+type releasingClock struct {
+	platform.Clock
+	release func()
+}
+
+func (c releasingClock) Sleep(context.Context, time.Duration) error {
+	c.release()
+	return nil
 }
 
 func TestQueue(t *testing.T) {

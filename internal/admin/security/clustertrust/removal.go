@@ -218,12 +218,26 @@ func (c Cluster) changeKey(ctx context.Context, r *trust.Report, gone ...string)
 		}
 		err = errors.New("it can only be changed while corosync is running")
 	}
+	if err != nil && c.deferKeyChange(ctx) {
+		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key for now (%v), and anyone who has it is "+
+			"root on all nodes; it changes the key by itself when all its nodes are running", err))
+		return
+	}
 	if err != nil {
 		r.Left = append(r.Left, fmt.Sprintf("the cluster keeps its key (%v), and anyone who has it is root on all "+
 			`nodes; fix that, then run "haobox security key"`, err))
 		return
 	}
 	r.Done = append(r.Done, strings.TrimSpace(change.Report()))
+}
+
+// deferKeyChange leaves the change of the key to the cluster, which need not be running. It reports whether it could.
+func (c Cluster) deferKeyChange(ctx context.Context) bool {
+	conf, err := config.Load(c.Env.FS, localnode.File(c.Env))
+	if err != nil || !localnode.StackOf(c.Env).GeneratesCorosyncConf() {
+		return false
+	}
+	return keystore.Store{Env: c.Env}.NoteExposed(ctx, conf)
 }
 
 // Wipe deletes what this machine has of a cluster from which it was removed. It refuses if the cluster is running

@@ -54,9 +54,7 @@ type rotation struct {
 	// ID identifies the new key.
 	ID string `json:"id"`
 	// Nodes are the members that get the key.
-	Nodes []string `json:"nodes"`
-	// Copied says that a person has staged the key, so it stays staged after a failure.
-	Copied bool      `json:"copied,omitempty"`
+	Nodes  []string  `json:"nodes"`
 	Result KeyChange `json:"result"`
 
 	key []byte
@@ -96,20 +94,25 @@ func (h Handlers) Change(ctx context.Context, in Request) (KeyChange, error) {
 	case conf == nil:
 		return KeyChange{}, WriteFirst(ctx, h.Node.Env, in.Force)
 	}
-	s, err := Changing.Start(ctx, h.Node, "a key change", func(ctx context.Context, s *rotation) (err error) {
+	const first = false // A person's key is never handed to a node that has only cluster.conf.
+	return h.change(ctx, conf, in, first)
+}
+
+// change switches a running cluster to a new key. first says that it is a first key; see localnode.FirstKeyPrefix.
+func (h Handlers) change(ctx context.Context, conf *config.Config, in Request, first bool) (KeyChange, error) {
+	s, err := Changing.Start(ctx, h.Node, "a key change", func(ctx context.Context, s *rotation) error {
 		if err := h.Node.CheckReload(ctx); err != nil {
 			return fmt.Errorf("the cluster's key was not changed: %w", err)
 		}
 		if err := s.chooseNodes(ctx, h.Node.Env, conf, in); err != nil {
 			return err
 		}
-		s.key = newKey()
-		s.Copied = len(s.Nodes) > 1 && !localnode.HasSecret(h.Node.Env, conf)
-		if s.Copied {
-			s.key, err = h.copiedKey(ctx, s.key)
-		}
+		s.key = newKey(first)
 		s.ID = localnode.KeyID(s.key)
-		return err
+		if localnode.HasSecret(h.Node.Env, conf) {
+			return nil
+		}
+		return h.offer(ctx, conf, s)
 	})
 	pauseErr := s.endPause(ctx) // A deposed leader runs no undo. Start returns s even after an error.
 	return s.Result, cmp.Or(err, pauseErr)
@@ -152,16 +155,20 @@ func (h Handlers) runningCluster(ctx context.Context) (*config.Config, error) {
 	return conf, nil
 }
 
-func newKey() []byte {
+func newKey(first bool) []byte {
 	key := make([]byte, keySize)
 	rand.Read(key) // It never fails.
+	if first {
+		copy(key, localnode.FirstKeyPrefix)
+	}
 	return key
 }
 
 // WriteFirst makes the key of a cluster that is not running.
 func WriteFirst(ctx context.Context, env platform.Env, force bool) error {
 	_, err := secrets.ReadFile(env.FS, corosyncconf.KeyPath)
-	if errors.Is(err, secrets.ErrLost) && !force {
+	lost := errors.Is(err, secrets.ErrLost)
+	if lost && !force {
 		return fmt.Errorf("%w; if no node has it, --force creates a new one", err)
 	}
 	if !errors.Is(err, fs.ErrNotExist) && !force {
@@ -172,34 +179,37 @@ func WriteFirst(ctx context.Context, env platform.Env, force bool) error {
 	if err != nil {
 		return err
 	}
+	// If all nodes have lost the key, they still share the passwords in cluster.conf. With those, the others can fetch
+	// a first key from this node.
+	conf, err := localnode.RunningConfig(env)
+	key := newKey(lost && err == nil && localnode.PasswordSecret(conf) != nil)
 	// If the record of secrets has no key yet, only the file is written: until the first start, a person may still
 	// copy another key here. Otherwise the record must change with the file.
 	if !record.Get(secrets.KeyID).Exists() {
-		return write(env, corosyncconf.KeyPath, newKey())
+		return write(env, corosyncconf.KeyPath, key)
 	}
 	store, by := keystore.Store{Env: env}, rpc.OriginOf(ctx).User
-	err = store.SetKey(ctx, newKey(), store.Origin(ctx, by))
+	err = store.SetKey(ctx, key, store.Origin(ctx, by))
 	if err == nil {
 		store.Log(ctx, by, "haobox security key --force")
 	}
 	return err
 }
 
-// copiedKey returns the key that a person has copied to all members, because they have no secret with which to tell
-// each other from strangers. If no key is staged here yet, copiedKey stages the key fresh, and fails with errCopy,
-// which tells the person to copy it.
-func (h Handlers) copiedKey(ctx context.Context, fresh []byte) ([]byte, error) {
-	key, err := h.Node.Env.FS.ReadFile(localnode.StagedKeyPath)
-	if !errors.Is(err, fs.ErrNotExist) {
-		return key, err
+// offer stages the key on members that share no secret, so that they can call each other for the rest of the change.
+func (h Handlers) offer(ctx context.Context, conf *config.Config, s *rotation) error {
+	self := rpc.Table{peer.OfferKey.Handle(h.Stage)}
+	nodes := peer.Client{Env: h.Node.Env, Conf: conf, Local: self, FirstContact: true}
+	for _, r := range peer.CallAll(ctx, nodes, s.Nodes, peer.OfferKey, peer.ClusterKey{Key: s.key}) {
+		if errors.Is(r.Err, peer.ErrOtherSecret) {
+			r.Err = errors.New("it takes no first key; update haobox there, and compare its cluster.conf")
+		}
+		if r.Err != nil { // A staged key expires by itself.
+			return fmt.Errorf("the cluster's key was not changed: node %s: %w", r.Node, r.Err)
+		}
 	}
-	_, err = h.Stage(ctx, Secret{fresh})
-	return nil, cmp.Or(err, errCopy)
+	return nil
 }
-
-var errCopy = errors.New("the members have no shared secret yet to authenticate each other: " +
-	"copy " + localnode.StagedKeyPath + " from this node to all others, mode 0400, " +
-	`and run "haobox security key" again`)
 
 // chooseNodes makes the present members the nodes of the change. It fails if another node is down, unless the request
 // is forced, or lists that node in Gone because it is meant to be left without the key.
@@ -256,21 +266,15 @@ func callAll[In any](
 }
 
 func (s *rotation) stage(ctx context.Context) error {
-	_, err := callAll(ctx, s, Stage, Secret{s.key})
-	switch {
-	case err == nil:
-		return nil
-	case s.Copied:
-		return fmt.Errorf("%w; %w", err, errCopy)
+	if _, err := callAll(ctx, s, Stage, peer.ClusterKey{Key: s.key}); err != nil {
+		return fmt.Errorf("the cluster's key was not changed: %w", err)
 	}
-	return fmt.Errorf("the cluster's key was not changed: %w", err)
+	return nil
 }
 
 func (s *rotation) discard(ctx context.Context) error {
-	if !s.Copied {
-		// Only members have had this key, and the next change replaces it on a node that misses this.
-		_, _ = callAll(ctx, s, Discard, Staged{s.ID})
-	}
+	// Only members have had this key, and the next change replaces it on a node that misses this.
+	_, _ = callAll(ctx, s, Discard, Staged{s.ID})
 	return nil
 }
 
@@ -311,7 +315,7 @@ func (s *rotation) pause(ctx context.Context) error {
 		return fmt.Errorf("turn on maintenance mode for the key change: %w", err)
 	}
 	s.resume = func() error {
-		release()
+		defer release() // A change that is waiting for the turn must not find maintenance mode on.
 		return endMaintenance()
 	}
 	return nil

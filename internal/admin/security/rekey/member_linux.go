@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -26,7 +27,7 @@ import (
 
 // These are the operations that the leader calls on each member. All may be repeated.
 var (
-	Stage = rpc.Operation[Secret, rpc.None]{
+	Stage = rpc.Operation[peer.ClusterKey, rpc.None]{
 		Name: "key.stage", Permission: access.Root, Summary: "Stage a new key next to the active one.",
 	}
 	Discard = rpc.Operation[Staged, rpc.None]{
@@ -40,14 +41,6 @@ var (
 		Summary: "Wait until corosync talks to all members with the new key.",
 	}
 )
-
-// Secret is the input of Stage.
-type Secret struct {
-	Key []byte `json:"key"`
-}
-
-// Target implements rpc.Targeted.
-func (in Secret) Target() string { return localnode.KeyID(in.Key) }
 
 // Staged is the input of Discard and Install.
 type Staged struct {
@@ -81,7 +74,7 @@ func write(env platform.Env, file string, key []byte) error {
 }
 
 // Stage keeps a key beside the one in use. Until the change ends, this node accepts both from its peers.
-func (h Handlers) Stage(_ context.Context, in Secret) (none rpc.None, err error) {
+func (h Handlers) Stage(_ context.Context, in peer.ClusterKey) (none rpc.None, err error) {
 	if len(in.Key) != keySize {
 		return none, fmt.Errorf("the new key has %d bytes instead of %d", len(in.Key), keySize)
 	}

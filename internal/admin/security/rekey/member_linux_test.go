@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -17,10 +18,10 @@ func TestMember_ActsOnlyOnTheNamedKey(t *testing.T) {
 	h := Handlers{clusterops.Local{Node: &configapply.Node{Env: platformtest.NewEnv(t).Env}}}
 	key, earlier := bytes.Repeat([]byte("a"), keySize), Staged{localnode.KeyID(bytes.Repeat([]byte("b"), keySize))}
 	id := localnode.KeyID(key)
-	if _, err := h.Stage(t.Context(), Secret{key[:16]}); err == nil {
+	if _, err := h.Stage(t.Context(), peer.ClusterKey{Key: key[:16]}); err == nil {
 		t.Error("a short key was staged")
 	}
-	if _, err := h.Stage(t.Context(), Secret{key}); err != nil {
+	if _, err := h.Stage(t.Context(), peer.ClusterKey{Key: key}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := h.Install(t.Context(), earlier); err == nil || !strings.Contains(err.Error(), "does not have") {

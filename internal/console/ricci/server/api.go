@@ -1,8 +1,9 @@
 // This file is the listener's part of the node API. It finds out from the TLS handshake who calls, and passes the call
-// on to the worker, ricci's root process. There are four kinds of callers:
+// on to the worker, ricci's root process. There are five kinds of callers:
 //   - A member is another node. It has the cluster's key.
 //   - A console, such as luci, has a certificate that this node trusts.
 //   - A guest is a machine that wants to join. It has the token of an invitation.
+//   - A node without a key makes a first contact. It has cluster.conf, and may call one operation.
 //   - Anybody else is a stranger, and is refused.
 //
 // A session is one connection, and s.l is its listener. The number of connections is limited. s.place.Known says who
@@ -50,6 +51,10 @@ func (s *session) chooseTLS(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		*chain = append(*chain, s.l.TLS.Certificates[0].Certificate[0])
 		return settings, nil
 	}
+	settings, s.firstContact, err = s.l.Keyring.LookupFirstContact(hello.ServerName, hello.Conn.RemoteAddr())
+	if settings != nil || err != nil {
+		return settings, err
+	}
 	settings = s.l.TLS.Clone()
 	if slices.Contains(hello.SupportedProtos, peer.Protocol) {
 		settings.NextProtos, settings.MinVersion = []string{peer.Protocol}, tls.VersionTLS13
@@ -63,6 +68,8 @@ func (s *session) serveAPI(ctx context.Context) {
 	case s.member:
 		s.place.Known("member " + peer.NameOf(s.conn))
 		peer.ServeMember(ctx, s.conn, s.l.API)
+	case s.firstContact != "":
+		peer.ServeFirstContact(ctx, s.conn, s.l.API, s.firstContact)
 	case len(s.certs) > 0 && s.refreshTrust():
 		s.setTrusted(true)
 		ctx, stop := s.untilRevoked(ctx)

@@ -142,6 +142,8 @@ type session struct {
 	wrongPasswords int
 	// member says that the client has used the cluster's key in the handshake. chooseTLS sets it.
 	member bool
+	// firstContact is the one operation of a node that has no key yet, or "". chooseTLS sets it.
+	firstContact string
 }
 
 // setTrusted sets whether the client is trusted, which decides on its place in the Room.

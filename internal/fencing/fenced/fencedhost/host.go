@@ -62,6 +62,7 @@ type daemonHost struct {
 	finder   *eventFinder
 	attempts attempts
 	secrets  *secretSync
+	key      *keyKeeper
 	restarts restartPoll
 	power    powerCache
 
@@ -117,6 +118,7 @@ type daemonHost struct {
 func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	h := &daemonHost{
 		d: d, ctx: ctx, opts: o, agentEnv: daemon.Unconfined(d), attempts: attempts{}, secrets: newSecretSync(),
+		key:         newKeyKeeper(),
 		subscribers: map[*subscriber]bool{}, turns: map[int]chan<- fencing.MayLogin{},
 		domainToSave: make(chan []cluster.NodeID, 1), domainSaved: make(chan struct{}),
 		decisionWrites: writeQueue{next: newWrite()}, proofWrites: writeQueue{next: newWrite()},
@@ -174,13 +176,14 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	h.Step(ondemand.LoadIdentities(d.Env.FS, d.Conf().Name))
 	go h.saveDomains()
 	h.shareSecrets()
+	go h.keepKey()
 	h.watchHypervisors(d.Conf())
 	h.watchHeartbeats()
 	h.watchIdentity()
 	go h.inspectDevices()
 	go h.watchPaths()
 	d.ReportOnNode(h.engine, h.watchedDevices, func() []api.Problem {
-		return slices.Concat(h.joinProblems(), h.checkSecrets())
+		return slices.Concat(h.joinProblems(), h.checkSecrets(), h.keyProblems())
 	})
 	d.OnReload(func(c *config.Config) {
 		h.Reload()
@@ -211,6 +214,7 @@ func (h *daemonHost) Engine() cluster.Engine {
 	return cluster.Via{Engine: h.engine, Pass: func(ev cluster.Event, deliver func(cluster.Event)) {
 		h.d.Loop.Post(func() {
 			h.secrets.observe(ev)
+			h.key.observe(ev)
 			h.finder.engineEvent(ev, deliver)
 		})
 	}}

@@ -202,6 +202,7 @@ func (h *daemonHost) shareOnce(exchanged func()) error {
 	h.noticeSecrets()
 	endExchange()
 	exchanged()
+	h.key.request() // The record or cluster.conf may have changed.
 	inventory := survey.Inventory(conf)
 	// The faults name each member that could not be asked. They may replace err, which only leads to a retry and to a
 	// warning.
