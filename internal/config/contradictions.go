@@ -41,6 +41,7 @@ func (v *validator) contradictions() {
 	v.qdevice(c)
 	v.network(c)
 	v.fencing(c)
+	v.sharedMachines(c)
 	v.fenceQdisk(c)
 	v.fenceSBD(c)
 	v.fenceIBMZ(c)

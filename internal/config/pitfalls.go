@@ -58,7 +58,6 @@ var pitfalls = []pitfall{
 	{"zvm-guest", "fence_zvmip(8)", (*pitfallFinder).zvmGuest},
 	{"site-lost", "cluster.conf(5)", (*pitfallFinder).siteLost},
 	{"ssi-ignored", "fence_zvmip(8)", (*pitfallFinder).ssiIgnored},
-	{"fence-self", "fenced(8)", (*pitfallFinder).fenceSelf},
 	{"race-of-two", "fenced(8)", (*pitfallFinder).raceOfTwo},
 	{"fail-delay", "fenced(8)", (*pitfallFinder).failDelay},
 	{"heuristic-ping", "ping(8)", (*pitfallFinder).heuristicPing},
@@ -287,29 +286,6 @@ func (p *pitfallFinder) zvmGuest(warn warnFunc) {
 			warn(d.Elem, "port", "no z/VM guest can have the name %q: fencing fails; "+
 				"a user id has at most 8 characters, and no space or *", clip(guest))
 		}
-	}
-}
-
-// ownPlug returns the plug in a node's <device> element, in lower case. Unlike FenceOptions, it ignores the options of
-// the shared <fencedevice>. The agent is added because it decides which synonyms of "plug" count.
-func (p *pitfallFinder) ownPlug(d Device) string {
-	return FenceOptions(slices.Concat(d.Args, []Arg{{"agent", p.Agent(d)}})).word("plug")
-}
-
-// fenceSelf finds two nodes with the same plug of one device, so that one would switch itself off by fencing the
-// other.
-func (p *pitfallFinder) fenceSelf(warn warnFunc) {
-	type plug struct{ device, port string }
-	seen := map[plug]string{}
-	for n, d := range p.fenceUses {
-		target := plug{d.Name, p.ownPlug(d)}
-		o := seen[target]
-		ofOtherNode := o != "" && o != n.Name
-		if target.port != "" && ofOtherNode {
-			warn(d.Elem, "port", "plug %s of %s belongs to node %s, too: fencing one node would switch off the other",
-				clip(target.port), clip(target.device), o)
-		}
-		seen[target] = n.Name
 	}
 }
 

@@ -53,8 +53,6 @@ func TestPitfalls(t *testing.T) {
 		"fence-action": {node(method(`<device name="p" port="%d" action="on"/>`)) + devices(power),
 			node(method(`<device name="p" port="%d" action="off"/><device name="p" port="%d" action="on"/>`)) +
 				devices(power)},
-		"fence-self": {node(method(`<device name="p" port="1"/>`)) + devices(power),
-			node(method(`<device name="p" port="%d"/>`)) + devices(power)},
 		"zvm-guest": {node(method(`<device name="z"/>`)) +
 			devices(`<fencedevice name="z" agent="fence_zvmip" ipaddr="a"/>`),
 			node(method(`<device name="z" port="LNX%d"/>`)) +

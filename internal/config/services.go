@@ -27,7 +27,7 @@ func (v *validator) firstFatal() *Issue {
 	for _, i := range v.issues {
 		isCapacity := i.elem.Name == "clusternode" && i.attr == "capacity"
 		onlyPlacement := i.elem.Name == "attribute" || isCapacity
-		harmless := onlyPlacement || slices.Contains(nonFatalSections, i.Section())
+		harmless := onlyPlacement || i.WrongMachine || slices.Contains(nonFatalSections, i.Section())
 		if i.Severity == severity.Problem && !harmless {
 			i.place(xmldoc.Paths{}) // This fills in its XPath and its line.
 			return &i

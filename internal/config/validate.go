@@ -37,6 +37,8 @@ type Issue struct {
 	HasFound       bool
 	// Rule names the pitfall that the finding is about, "" for every other finding.
 	Rule string
+	// WrongMachine marks a [SharedMachine]. No edit may add one, but it keeps no daemon from starting.
+	WrongMachine bool
 
 	elem *xmldoc.Element
 	attr string

@@ -75,6 +75,9 @@ func Fingerprint(c *config.Config, n *config.Node) uint64 {
 		text = fmt.Appendf(text, " method %q", m.Name)
 		for _, d := range m.Devices {
 			text = fmt.Appendf(text, " device %q", d.Name)
+			if _, shared := c.SharedMachine(n.Name, d); shared { // That changes with the port of another node.
+				text = append(text, " shared"...)
+			}
 			args := d.Args
 			if fd := c.FenceDevice(d.Name); fd != nil {
 				text, args = fmt.Appendf(text, " %q", fd.Agent), slices.Concat(args, fd.Args)

@@ -259,18 +259,18 @@ func secretName(device string) string { return strings.ReplaceAll(device, ".", "
 // SharesTarget returns the name of another node whose fencing would switch off the same machine as own, a fence device
 // of node. It returns "" if there is none.
 func SharesTarget(conf *config.Config, node string, own config.Device) string {
-	// target joins the options that select a machine. It returns "" if the agent goes by the node's name instead,
-	// because that differs for each node.
+	if shared, is := conf.SharedMachine(node, own); is {
+		return shared.Other
+	}
+	// A device without a plug, such as a server's own controller, is likely to have one machine for each address. target
+	// returns "" if the agent has a plug, or goes by the node's name.
 	target := func(d config.Device) (machine string) {
 		args := conf.FenceOptions(d)
-		plug, key := valueOf(args, "plug"), valueOf(args, "key")
-		ip := valueOf(args, cmp.Or(conf.FenceAgent(d).HostOption, "ip"))
-		namesNoMachine := ip == "" && key == ""
-		usesNodeName := namesNoMachine || valueOf(args, "nodename_as_plug") != ""
-		if plug == "" && usesNodeName {
+		ip, key := valueOf(args, cmp.Or(conf.FenceAgent(d).HostOption, "ip")), valueOf(args, "key")
+		if ip+key == "" || valueOf(args, "plug") != "" || valueOf(args, "nodename_as_plug") != "" {
 			return ""
 		}
-		return strings.ToLower(fmt.Sprintln(valueOf(args, "agent"), ip, valueOf(args, "ipport"), plug, key))
+		return strings.ToLower(fmt.Sprintln(valueOf(args, "agent"), ip, valueOf(args, "ipport"), key))
 	}
 	same := func(d config.Device) bool { return target(own) != "" && target(d) == target(own) }
 	for _, n := range conf.Nodes {

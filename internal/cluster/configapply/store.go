@@ -53,7 +53,7 @@ func (n *Node) Store(ctx context.Context, doc *xmldoc.Document, o StoreOptions) 
 			return err
 		}
 	}
-	err = n.checkUsable(ctx, text)
+	err = cmp.Or(n.checkUsable(ctx, text), n.checkNames(ctx, stored, next))
 	if err != nil {
 		return fmt.Errorf("invalid cluster.conf: %w", err)
 	}

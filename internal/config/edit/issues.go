@@ -12,9 +12,9 @@ import (
 type Issues struct {
 	// All has all of them, in the order of the file.
 	All []config.Issue
-	// Fault is the first issue for which the edit must be refused, or nil. That is a breach of the grammar, or a
-	// contradiction in an element below <rm> that the edit has changed. Other contradictions are allowed, because some
-	// changes take several edits, such as that from two nodes to three.
+	// Fault is the first issue for which the edit must be refused, or nil. That is a breach of the grammar, one
+	// machine for two nodes, or a contradiction in an element below <rm> that the edit has changed. Other contradictions
+	// are allowed, because some changes take several edits, such as that from two nodes to three.
 	Fault *config.Issue
 	// Open is the first of the other contradictions, which a later edit has to repair, or nil.
 	Open *config.Issue
@@ -37,7 +37,7 @@ func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues
 		switch {
 		case i.Severity == severity.Warning:
 			issues.Warnings = append(issues.Warnings, i)
-		case i.Schema || inEditedService: // Schema marks a breach of the grammar.
+		case i.Schema || i.WrongMachine || inEditedService: // Schema marks a breach of the grammar.
 			issues.Fault = first(issues.Fault, i)
 		default:
 			issues.Open = first(issues.Open, i)

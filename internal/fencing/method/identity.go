@@ -12,9 +12,9 @@ import (
 )
 
 // A method that is known to control another machine is not run. It would switch the wrong machine off, and its
-// success would start the services a second time while the node is still running. There are two signs of such a
-// method: its port contradicts what the node has said about its machine, or one of its devices has "called the node
-// off", that is, has answered "off" while the node was running.
+// success would start the services a second time while the node is still running. There are three signs of such a
+// method: its port contradicts what the node has said about its machine, another node has the same port, or one of its
+// devices has "called the node off", that is, has answered "off" while the node was running.
 
 // targetOf identifies the machine that a device controls, by a hash of the options that address it. A secret
 // contributes only 16 bits, so that the hash does not help much in guessing it.
@@ -38,9 +38,13 @@ func (r *Run) refusal(number int, devices []config.Device) []step {
 	verdict := r.conf.CompareMethod(r.victim, config.Method{Devices: devices}, machine, r.victim)
 	for i, d := range devices {
 		failing := step{method: number, device: i, dev: d, code: api.CodeConfigDevice}
+		own := r.conf.CompareDevice(r.victim, d, machine, r.victim)
+		shared, isShared := r.conf.SharedMachine(r.victim, d)
 		switch {
-		case verdict.Match == config.MatchDiffers && r.conf.CompareDevice(r.victim, d, machine, r.victim) == verdict:
+		case verdict.Match == config.MatchDiffers && own == verdict:
 			failing.detail = fmt.Sprintf(`%s; run "%s"`, verdict.Fault, verdict.Remedy)
+		case isShared && own.Match != config.MatchSame: // If the machine has said that it is this node, the other is wrong.
+			failing.detail = shared.Fault() + "; " + shared.Remedy()
 		case !r.opt.Running && r.hasCalledOff(d): // A test of a running node still asks, as "on" clears the device.
 			failing.detail = fmt.Sprintf("fence device %s reported %s as off while it was running, "+
 				`so it cannot be trusted; correct it with "haobox fence set %[1]s --node %[2]s=PORT"`,

@@ -45,18 +45,26 @@ func (r *Run) provesOff(steps []step) bool {
 	return usable && !slices.ContainsFunc(steps, r.distrusts)
 }
 
+// planned returns a run that has its steps, and is never started. n may be nil.
+func planned(conf *config.Config, n *config.Node, mode Mode, opt Options) *Run {
+	r := &Run{conf: conf, mode: mode, opt: opt}
+	if n != nil {
+		r.victim = n.Name
+	}
+	r.plan(n)
+	return r
+}
+
 // HasPowerStatus reports whether a node has a method that is trusted to tell whether it has power.
 func HasPowerStatus(conf *config.Config, n *config.Node, isBuiltin IsBuiltin) bool {
-	r := &Run{conf: conf, mode: ModeStatus, opt: Options{Probe: true, IsBuiltin: isBuiltin}}
-	r.plan(n)
+	r := planned(conf, n, ModeStatus, Options{Probe: true, IsBuiltin: isBuiltin})
 	return slices.ContainsFunc(r.methods, r.provesOff)
 }
 
 // UntrustedAgent returns the third-party agent that makes the failover of a node wait for the token timeout. It
 // returns "" if opting in would make no difference.
 func UntrustedAgent(conf *config.Config, n *config.Node, isBuiltin IsBuiltin) string {
-	r := &Run{conf: conf, mode: ModeStatus, opt: Options{Early: true, IsBuiltin: isBuiltin}}
-	r.plan(n)
+	r := planned(conf, n, ModeStatus, Options{Early: true, IsBuiltin: isBuiltin})
 	steps := slices.Concat(r.methods...)
 	i := slices.IndexFunc(steps, r.distrusts)
 	if i < 0 || slices.ContainsFunc(r.methods, r.provesOff) {
@@ -86,8 +94,7 @@ func OptInHints(conf *config.Config, isBuiltin IsBuiltin) (hints []string) {
 // Third-party agents count too.
 func CanHoldOff(conf *config.Config, n *config.Node) bool {
 	works := func(opt Options) bool {
-		r := &Run{conf: conf, opt: opt}
-		r.plan(n)
+		r := planned(conf, n, ModeFence, opt)
 		return slices.ContainsFunc(r.methods, r.provesOff)
 	}
 	return works(Options{Early: true, TrustAll: true}) && works(Options{Early: true, TrustAll: true, SwitchOn: true})
