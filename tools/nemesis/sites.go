@@ -68,6 +68,7 @@ func (c conf) withSites(cluster shape) conf {
 			`<method name="disk"><device name="QD"/></method></fence><attribute name="site" value="%s"/>`,
 			smapiPort[site], site))
 	}
+	c = c.replace(`ssl_insecure=`, `disable_ssl=`) // The z/VM systems of the sites have no TLS.
 	return c.replace(`<fencedevices>`, `$0<fencedevice name="QD" agent="fence_qdisk"/>`).
 		replace(`<quorumd`, `$0 site="C"`).replace(`<totem`, `$0 seqno_unchanged_const="`+idleRounds+`"`)
 }

@@ -47,12 +47,15 @@ func (HostNetwork) Listen(
 	}
 	// With TLSPlain the endpoint is still announced as one with TLS, but speaks plain TCP.
 	open := e
-	if fault == TLSPlain {
+	if fault == TLSPlain || fault == TLSOptional {
 		open.Scheme = transport.TCP
 	}
 	l, err := transport.Listen(ctx, open, config)
 	if err != nil {
 		return nil, "", nil, err
+	}
+	if fault == TLSOptional {
+		l.Listener = optionalListener{l.Listener, config}
 	}
 	e.Port = l.Endpoint.Port
 	return l, e.String(), certificate, nil
@@ -62,7 +65,12 @@ func (HostNetwork) Listen(
 func (HostNetwork) PeerName(conn net.Conn) (string, bool) { return transport.PeerName(conn) }
 
 // Reset aborts a connection with a reset, if its transport can send one.
-func (HostNetwork) Reset(conn net.Conn) { transport.Reset(conn) }
+func (HostNetwork) Reset(conn net.Conn) {
+	if c, ok := conn.(*optionalConn); ok {
+		conn = c.Conn
+	}
+	transport.Reset(conn)
+}
 
 // Backlog limits the queue of connections that wait to be accepted. It ignores a failure: clients then see a server
 // that accepts and never answers.

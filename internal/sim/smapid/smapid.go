@@ -80,9 +80,11 @@ const (
 	TLSOld
 	// TLSPlain means that no TLS is spoken.
 	TLSPlain
+	// TLSOptional means that clients without TLS are served too.
+	TLSOptional
 )
 
-var tlsFaults = []string{"none", "expired", "wrong-host", "unknown-ca", "tls1.1", "plain"}
+var tlsFaults = []string{"none", "expired", "wrong-host", "unknown-ca", "tls1.1", "plain", "optional"}
 
 // TLSFaults returns the names of the faults.
 func TLSFaults() []string { return tlsFaults }

@@ -550,7 +550,7 @@ func TestDaemon_TLSFaults(t *testing.T) {
 		r.want("an endpoint without TLS", r.ctl("POST", "/v1/tls", `{"fault":"plain","endpoint":"tcp:one"}`),
 			`error: there is no endpoint "tcp:one" with TLS`)
 		r.want("no such fault", r.ctl("POST", "/v1/tls", `{"fault":"x"}`),
-			`error: TLS fault "x" is not one of none, expired, wrong-host, unknown-ca, tls1.1, plain`)
+			`error: TLS fault "x" is not one of none, expired, wrong-host, unknown-ca, tls1.1, plain, optional`)
 	})
 }
 

@@ -523,7 +523,7 @@ up() {
 		for k in $(seq "$n"); do own_disk "n$k" "$folder"; done
 	done
 	mke2fs -q -F -t ext4 "$(cat "$LAB_DIR/dev/data")" || die "no file system on the shared disk"
-	local systems=(--listen "tcp:$LAB_NET.1:44444" --guests "$(guests "$n")" "$(authority)" CMANAGER:SECRET)
+	local systems=(--listen "tls:$LAB_NET.1:44444,tls=optional" --guests "$(guests "$n")" "$(authority)" CMANAGER:SECRET)
 	if [ -n "${LAB_ZVM:-}" ]; then systems=(--config "$LAB_ZVM"); fi
 	daemon zvm nsenter --net="/run/netns/$LAB_NAME" "$LAB_BUILD/usr/sbin/smapid" "${systems[@]}" \
 		--hook-limit 2m --control "$LAB_DIR/zvm.sock" \
