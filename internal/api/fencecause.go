@@ -43,6 +43,8 @@ const (
 	CauseNoTLS FenceCause = "disable_ssl=1"
 	// CauseOnDeferred is in the last remark of a reboot that has succeeded. It asks fenced to run the action "on".
 	CauseOnDeferred FenceCause = "the node will be switched on later"
+	// CauseOneAddress means that a test has found the node running, but one of the device's addresses does not work.
+	CauseOneAddress FenceCause = "one of its addresses fails"
 	// CauseTimeout means that SMAPI has not answered in time.
 	CauseTimeout FenceCause = "time limit passed"
 )
@@ -62,6 +64,16 @@ func (c FenceCause) In(message string) bool { return strings.Contains(message, s
 func PasswordRefused(message string) bool {
 	byZVM := CauseBadPassword.In(message) || CausePasswordExpired.In(message)
 	return byZVM || CauseLogonRefused.In(message)
+}
+
+// loginCauses are the words, in lower case, with which the library of fence-agents, ssh and HTTP say that a login has
+// failed. The first also stands for a device that was not reached.
+var loginCauses = []FenceCause{"unable to connect/login", "password", "authenticat", "unauthorized", "login fail"}
+
+// MayBeLogin reports whether the message of a third-party agent is about its login.
+func MayBeLogin(message string) bool {
+	message = strings.ToLower(message)
+	return slices.ContainsFunc(loginCauses, func(c FenceCause) bool { return c.In(message) })
 }
 
 // lastingCauses are those that a retry does not cure.

@@ -30,6 +30,9 @@ const (
 	UrgeGuess
 )
 
+// GuessedServers is LoginRequest.Servers for the fencing by a third-party agent, whose refusals are only guesses.
+const GuessedServers = "?"
+
 // LoginVerdict is what a fence device has said of a password.
 type LoginVerdict uint8
 

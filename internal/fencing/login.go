@@ -29,6 +29,9 @@ const (
 	maxRefusals = 2
 	// refusedPause comes before the last try of a fencing. Ours: time to take back a mistake at the device.
 	refusedPause = 40 * time.Second
+	// guessPause comes before each further try of a fencing whose refusals are only guesses. Source: fail_interval of
+	// pam_faillock(8), the time in which wrong passwords count toward a lockout.
+	guessPause = 15 * time.Minute
 	// maxPasswords is how many refused passwords are remembered. Ours.
 	maxPasswords = 16
 	// TurnLimit is how long a login may keep the others waiting. Ours: an agent's default
@@ -45,7 +48,7 @@ type Login struct {
 	// ConfigVersion is the config_version of this node.
 	ConfigVersion uint64
 	// Servers are the addresses that get the password. It is "" for a watcher's login, which may go to any of them,
-	// and for a third-party agent.
+	// and for the test of a third-party agent. The fencing by such an agent has api.GuessedServers.
 	Servers string
 }
 
@@ -64,7 +67,8 @@ func (l Login) anyServersID() string { return Login{PasswordID: l.PasswordID}.se
 
 // vouchesFor reports whether the success of a login ends the Refusal of an ID.
 func (l Login) vouchesFor(id string) bool {
-	return id == l.PasswordID || id == l.serversID() || id == l.anyServersID()
+	guessed := Login{PasswordID: l.PasswordID, Servers: api.GuessedServers}
+	return slices.Contains([]string{l.PasswordID, l.serversID(), l.anyServersID(), guessed.serversID()}, id)
 }
 
 type (
@@ -304,8 +308,12 @@ func (lg *loginGate) knownIDs() (ids []string) {
 }
 
 // refusalsAt returns how often the servers of a login may have refused its password in a row. That includes the
-// refusals of logins that named no servers, because those may have gone to the same ones.
+// refusals of logins that named no servers, because those may have gone to the same ones. But what the tests of a
+// third-party agent have guessed must not keep a node from being fenced.
 func (lg *loginGate) refusalsAt(l Login) uint8 {
+	if l.Servers == api.GuessedServers {
+		return lg.known(l.serversID()).Count
+	}
 	return lg.known(l.serversID()).Count + lg.known(l.anyServersID()).Count
 }
 
@@ -390,13 +398,14 @@ func (lg *loginGate) hasTry(w WantLogin) bool {
 	return w.Servers == "" || allows(w.serversID())
 }
 
-// answerFencing is answerWithoutTurn for a fencing. One without Servers has a third-party agent, which does not say
-// when its password is refused.
+// answerFencing is answerWithoutTurn for a fencing. One without Servers has a password that is not known. A
+// third-party agent is never given up for good, because its device may only have been busy.
 func (lg *loginGate) answerFencing(w WantLogin) bool {
+	mayGuessAgain := w.Servers == api.GuessedServers && lg.clock.Now().Sub(lg.known(w.serversID()).At) >= guessPause
 	switch {
 	case w.Servers == "", lg.refusalsAt(w.Login) == 0:
 		lg.do(MayLogin{ID: w.ID, OK: true})
-	case lg.refusalsAt(w.Login) >= maxRefusals, lg.isPaused(w.Login):
+	case lg.refusalsAt(w.Login) >= maxRefusals && !mayGuessAgain, lg.isPaused(w.Login):
 		lg.do(MayLogin{ID: w.ID, OK: false})
 	case slices.ContainsFunc(lg.running, func(l runningLogin) bool { return l.serversID() == w.serversID() }):
 		return false // Another login at these servers is running. Its verdict decides whether a try is left.

@@ -554,3 +554,28 @@ func TestLogin_PauseStays(t *testing.T) {
 	r.tell(1, PasswordChanged{})
 	r.after(defaultOverrideTime, "1: fence 3")
 }
+
+// TestLogin_GuessedFencing: a third-party agent has the same budget for a fencing, whatever its tests have guessed. It
+// is not given up for good.
+func TestLogin_GuessedFencing(t *testing.T) {
+	t.Parallel()
+	r, fencing := newRig(t, 2), fencingAt(1, "typo", api.GuessedServers)
+	triesIn := func(d time.Duration) (n int) {
+		for end := r.now.Add(d); r.now.Before(end); r.wait(10 * time.Second) {
+			r.did = nil
+			r.tell(1, fencing)
+			if slices.Contains(r.did, "1: login 1") {
+				n++
+				r.tell(1, LoginEnded{fencing.Login, api.VerdictRefused})
+			}
+		}
+		return n
+	}
+	r.tell(1, LoginEnded{typo(0, 1), api.VerdictRefused})
+	r.tell(1, LoginEnded{typo(0, 1), api.VerdictRefused})
+	got := []int{triesIn(guessPause), triesIn(guessPause)}
+	r.tell(2, LoginEnded{typo(0, 1), api.VerdictAccepted}) // This is "haobox fence check".
+	if got = append(got, triesIn(time.Second)); !slices.Equal(got, []int{maxRefusals, 1, 1}) {
+		t.Errorf("the password was sent %v times", got)
+	}
+}

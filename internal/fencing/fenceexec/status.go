@@ -96,5 +96,8 @@ func (p *Passwords) runThirdParty(ctx context.Context, r Runner, s method.Start)
 	ev := r.start(ctx, s)
 	end.Verdict = r.verdictOf(ctx, s, ev)
 	p.endTurn(ctx, end)
+	if p.Routine && end.Verdict == api.VerdictAccepted {
+		r.learnPresence(ctx, s)
+	}
 	return ev
 }

@@ -57,6 +57,10 @@ type login struct {
 // identify returns the login of a run. Its Password is "" if the agent will fail before it sends one.
 func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
 	l := login{LoginRequest: api.LoginRequest{Password: PasswordID(s), Urge: s.Urge}, withheld: fencing.WithheldDetail}
+	if thirdPartyFences(s) {
+		l.Servers = api.GuessedServers
+		l.withheld += `; "haobox fence check" tries it again at once`
+	}
 	account := u.Drivers.Account(ctx, r.Env, s.Agent, s.Stdin)
 	if account == nil { // No hypervisor driver knows an account for this run.
 		return l
@@ -65,6 +69,9 @@ func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
 	l.Servers = account.Servers()
 	return l
 }
+
+// thirdPartyFences reports whether a run is a fencing by a third-party agent that gets a password.
+func thirdPartyFences(s method.Start) bool { return s.Urge == api.UrgeFence && PasswordID(s) != "" }
 
 // run runs an agent unless the budget withholds its password, and reports what the device has said of that.
 //
@@ -95,12 +102,7 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 		s = r.withSingleLogin(s)
 	}
 	ev := r.start(ctx, s)
-	verdict := api.VerdictUnknown
-	// If a third-party agent fails to fence, that is not counted as a refused password: it has many other causes.
-	thirdPartyFences := s.Urge == api.UrgeFence && PasswordID(s) != "" // PasswordID is "" for our own agents.
-	if !thirdPartyFences || s.Answered(ev) {
-		verdict = r.verdictOf(ctx, s, ev)
-	}
+	verdict := r.verdictOf(ctx, s, ev)
 	ctx = context.WithoutCancel(ctx) // The result must be reported even if the run was canceled.
 	if verdict == api.VerdictRefused && !u.AnyRefused {
 		l = u.identify(ctx, r, s)

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"net"
 	"slices"
+	"sync"
 	"syscall"
 	"time"
 
@@ -28,10 +29,15 @@ const guessedPort = "443"
 // datagramPorts are those of SNMP and IPMI, which do not use TCP.
 var datagramPorts = []string{"161", "623"}
 
+// answering has an entry for each guessed address at which a test has worked. It says whether the device has answered
+// a connection there, if only with a reset.
+var answering sync.Map
+
 // verdictOf says what the end of an agent means for its password. Our own agents say when it was refused. Most others
-// have one text for a device that is away and for one that refuses the login, so their failure counts as a refusal
-// unless the device is seen to be away.
+// have one text for a device that is away and for one that refuses the login, so the verdict is a guess. In doubt, a
+// test counts as refused, because it must not lock the account. A fencing does not, because services wait for it.
 func (r Runner) verdictOf(ctx context.Context, s method.Start, ev method.Ended) api.LoginVerdict {
+	isUrgent := r.Urgent != nil && thirdPartyFences(s) // A test has that urge too.
 	switch {
 	case ev.Failure != method.ExitedItself:
 		return api.VerdictUnknown
@@ -40,38 +46,87 @@ func (r Runner) verdictOf(ctx context.Context, s method.Start, ev method.Ended) 
 	case api.PasswordRefused(ev.Detail):
 		return api.VerdictRefused
 	// PasswordID is "" for our own agents, and for an agent that sends no password.
-	case PasswordID(s) == "", api.Unreachable(ev.Detail), r.isAway(ctx, s):
+	case PasswordID(s) == "", api.Unreachable(ev.Detail), isUrgent && !api.MayBeLogin(ev.Detail):
+		return api.VerdictUnknown
+	}
+	address, sure := r.addressOf(ctx, s)
+	usuallyAnswers, _ := answering.Load(address)
+	if presenceAt(ctx, address).isAway(sure, isUrgent || usuallyAnswers == true) {
 		return api.VerdictUnknown
 	}
 	return api.VerdictRefused
 }
 
-// isAway reports whether the device of a third-party agent is seen to be unreachable. It opens a TCP connection, and
-// sends nothing. In doubt it returns false, because repeating a refused password could lock the account. So if the
-// port is only a guess, a closed or silent port does not count, but a missing route or a failure of DNS does.
-func (r Runner) isAway(ctx context.Context, s method.Start) bool {
-	port, sure := r.portOf(ctx, s)
-	host, port, err := agentproto.HostPort(optionsOf(s).Get("ip"), port)
-	if err != nil {
-		return false
+// learnPresence finds out, once, how a device that works responds at a guessed port. Its silence there can then tell
+// that it is away.
+func (r Runner) learnPresence(ctx context.Context, s method.Start) {
+	address, sure := r.addressOf(ctx, s)
+	if _, known := answering.Load(address); !sure && !known {
+		p := presenceAt(ctx, address)
+		answering.Store(address, p == listening || p == closed)
+	}
+}
+
+// presence is what a TCP connection shows of a device.
+type presence int
+
+const (
+	untold    presence = iota // There is no address to try.
+	listening                 // It takes the connection.
+	closed                    // It is there, but the port is closed.
+	silent                    // It is away, or a firewall drops the connection.
+	noRoute                   // The network or DNS has failed.
+)
+
+// isAway reports whether the device counts as unreachable. sure says that the agent uses the port that was tried.
+func (p presence) isAway(sure, silenceCounts bool) bool {
+	switch p {
+	case closed:
+		return sure
+	case silent:
+		return sure || silenceCounts
+	}
+	return p == noRoute
+}
+
+// presenceAt opens a TCP connection, and sends nothing.
+func presenceAt(ctx context.Context, address string) presence {
+	if address == "" {
+		return untold
 	}
 	limited, cancel := context.WithTimeout(ctx, reachLimit)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(limited, "tcp", host+":"+port) // An IPv6 host has its brackets.
+	conn, err := new(net.Dialer).DialContext(limited, "tcp", address)
 	if err == nil {
 		conn.Close()
-		return false
 	}
-	dnsErr, _ := errors.AsType[*net.DNSError](err)
-	if dnsErr != nil {
-		// A name that is not found proves nothing, because the agent may have a source of names that Go lacks.
-		return !dnsErr.IsNotFound
+	return presenceOf(err, ctx.Err() != nil)
+}
+
+// presenceOf reads the result of a connection. gaveUp says that the caller has, which says nothing about the device.
+func presenceOf(err error, gaveUp bool) presence {
+	dnsErr, isDNS := errors.AsType[*net.DNSError](err)
+	switch {
+	case err == nil:
+		return listening
+	case gaveUp, isDNS && dnsErr.IsNotFound: // The agent may have a source of names that Go lacks.
+		return untold
+	case isDNS, errors.Is(err, syscall.ENETUNREACH), errors.Is(err, syscall.EHOSTUNREACH):
+		return noRoute
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return closed
 	}
-	if ctx.Err() != nil { // The caller has given up, which says nothing about the device.
-		return false
+	return silent
+}
+
+// addressOf returns the host and the port of a third-party agent's device, or "". sure is as for portOf.
+func (r Runner) addressOf(ctx context.Context, s method.Start) (address string, sure bool) {
+	port, sure := r.portOf(ctx, s)
+	host, port, err := agentproto.HostPort(optionsOf(s).Get("ip"), port)
+	if err != nil {
+		return "", false
 	}
-	noRoute := errors.Is(err, syscall.ENETUNREACH) || errors.Is(err, syscall.EHOSTUNREACH)
-	return sure || noRoute
+	return host + ":" + port, sure // An IPv6 host has its brackets.
 }
 
 // portOf returns the port of a third-party agent's device. sure says that the agent connects to it with TCP.

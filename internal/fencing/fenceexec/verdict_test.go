@@ -3,9 +3,11 @@
 package fenceexec
 
 import (
+	"context"
 	"net"
 	"os"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -61,6 +63,54 @@ func TestVerdict(t *testing.T) {
 		s := method.Start{Agent: tc.agent, Stdin: []byte(strings.ReplaceAll(tc.options+",passwd=x,", ",", "\n"))}
 		if got := a.verdictOf(t.Context(), s, method.Ended{Exit: 1, Detail: tc.detail}); got != tc.want {
 			t.Errorf("%+v: got %d", tc, got)
+		}
+	}
+}
+
+// TestVerdict_Fencing: only a failed login at a device that is there counts against a fencing.
+func TestVerdict_Fencing(t *testing.T) {
+	t.Parallel()
+	a := newRecordingAgent(t, printLimits)
+	a.Urgent = &Urgent{}
+	s := method.Start{Agent: a.file, Stdin: []byte("ip=127.0.0.2\npasswd=x\n"), Urge: api.UrgeFence}
+	for detail, want := range map[string]api.LoginVerdict{
+		"Unable to connect/login to fencing device":    api.VerdictRefused,
+		"Permission denied (publickey,password)":       api.VerdictRefused,
+		"Failed: Unable to obtain correct plug status": api.VerdictUnknown,
+		"": api.VerdictUnknown,
+	} {
+		if got := a.verdictOf(t.Context(), s, method.Ended{Exit: 1, Detail: detail}); got != want {
+			t.Errorf("%q: got %d, want %d", detail, got, want)
+		}
+	}
+	if l := a.Urgent.identify(t.Context(), a.Runner, s); l.Servers != api.GuessedServers {
+		t.Errorf("the budget is asked for %+v", l)
+	}
+}
+
+// TestPresence: a device that has answered at a guessed port is away when it is silent there.
+func TestPresence(t *testing.T) {
+	t.Parallel()
+	a := newRecordingAgent(t, printLimits)
+	a.learnPresence(t.Context(), method.Start{Agent: a.file, Stdin: []byte("ip=127.0.0.3\nipport=623\npasswd=x\n")})
+	if answers, _ := answering.Load("127.0.0.3:" + guessedPort); answers != true {
+		t.Errorf("a device that resets the connection answers: %v", answers)
+	}
+	for _, tc := range []struct {
+		err                       error
+		sure, silenceCounts, away bool
+	}{
+		{nil, true, true, false},
+		{syscall.ECONNREFUSED, true, false, true},
+		{syscall.ECONNREFUSED, false, true, false},
+		{context.DeadlineExceeded, true, false, true},
+		{context.DeadlineExceeded, false, true, true},
+		{context.DeadlineExceeded, false, false, false},
+		{syscall.EHOSTUNREACH, false, false, true},
+		{&net.DNSError{IsNotFound: true}, true, true, false},
+	} {
+		if got := presenceOf(tc.err, false).isAway(tc.sure, tc.silenceCounts); got != tc.away {
+			t.Errorf("%+v: got %v", tc, got)
 		}
 	}
 }
