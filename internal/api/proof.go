@@ -124,6 +124,9 @@ type ProofStatus struct {
 	ConfigChanged bool `json:"changed,omitempty"`
 	// Expired says that the proof is older than its MaxAge.
 	Expired bool `json:"old,omitempty"`
+	// Unrenewed says that the proof is older than RoutineProofMaxAge, because each renewal would send a password
+	// without TLS.
+	Unrenewed bool `json:"unrenewed,omitempty"`
 	// SelfChecked says that the node has only asked about itself.
 	SelfChecked bool `json:"own,omitempty"`
 	// Hypervisor names the kind of hypervisor that the node is fenced as a guest of, or is "".
@@ -154,8 +157,8 @@ const (
 	// RoutineProofMaxAge is how long a routine proof counts. Our choice: it is renewed every five minutes, and two
 	// renewals may be missed.
 	RoutineProofMaxAge = 15 * time.Minute
-	// ProofMaxAge is how long any other proof counts. Our choice: release 0.3.0 repeats them daily, and one may be
-	// missed.
+	// ProofMaxAge is how long any other proof counts. Our choice: a daily "haobox fence check" may be missed
+	// once.
 	ProofMaxAge = 48 * time.Hour
 )
 

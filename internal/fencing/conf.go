@@ -85,6 +85,8 @@ type Node struct {
 	MayHaveFlag bool
 	// NeedsPassword says that one of its fence devices is sent a password.
 	NeedsPassword bool
+	// SendsInClear says that such a password crosses the network without TLS. [ConfigOf] leaves it false.
+	SendsInClear bool
 	// UntrustedAgent is the third-party agent that makes its failover wait for the token timeout, or "". [ConfigOf]
 	// leaves it empty.
 	UntrustedAgent string

@@ -251,7 +251,8 @@ func (pv *prover) standsForDevice(n Node) bool {
 }
 
 // nextProof returns the node that this one has to prove next, or 0, and when. A proof is due at once when its inputs
-// have changed, soon after a failure, and otherwise every monitorEvery or proveEvery.
+// have changed, soon after a failure, and otherwise every monitorEvery or proveEvery. Without TLS, each proof gives
+// the password away. One that has worked is then not repeated, and the pause after failures keeps growing.
 func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
 	for _, n := range pv.cfg.Nodes {
 		if !pv.isProvable(n) || pv.proverOf(n.ID) != pv.self.Node {
@@ -264,13 +265,18 @@ func (pv *prover) nextProof() (next cluster.NodeID, due time.Time) {
 			return n.ID, time.Time{}
 		case t.failures > 0:
 			pause = reproveFirst << min(t.failures-1, maxDoublings)
+		case n.SendsInClear:
+			continue
 		case pv.standsForDevice(n):
 			pause = max(monitorEvery, restFactor*t.took)
 			// The login begins with a message to the group. The daemons send their routine messages together, every
 			// cluster.RoundEvery. So the pause is cut to end with such a round, and the ring is not woken again.
 			pause += cluster.UntilRound(t.at.Add(pause), cluster.RoundEvery) - cluster.RoundEvery
 		}
-		if at := t.at.Add(min(pause, proveEvery)); next == 0 || at.Before(due) {
+		if !n.SendsInClear {
+			pause = min(pause, proveEvery)
+		}
+		if at := t.at.Add(pause); next == 0 || at.Before(due) {
 			next, due = n.ID, at
 		}
 	}

@@ -340,3 +340,29 @@ func TestFingerprint(t *testing.T) {
 		}
 	}
 }
+
+// TestProve_WithoutTLS: a proof that has worked is not repeated by the clock, and status says how old it is.
+func TestProve_WithoutTLS(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, withPowerStatus, func(c *Config) { c.Nodes[0].SendsInClear, c.Nodes[1].SendsInClear = true, true })
+	if n := r.proveWhenDue(time.Hour); n[1] != 1 || n[2] != 1 {
+		t.Errorf("the nodes were proven %v times, want once each", n)
+	}
+	if s := r.core(1).ProofStatuses(r.now)[1]; !s.Proven() || !s.Unrenewed {
+		t.Errorf("after an hour: %+v", s)
+	}
+	if s := r.core(1).ProofStatuses(r.now.Add(api.ProofMaxAge))[1]; s.Proven() {
+		t.Errorf("after two days: %+v", s)
+	}
+	r.tell(1, ProveAgain{})
+	if n := r.proveWhenDue(time.Hour); n[2] != 1 {
+		t.Errorf("after news of the device, the node was proven %d times, want once", n[2])
+	}
+	const failures = 10
+	for range failures {
+		r.tell(1, ProofStarted{2})
+	}
+	if _, due := r.core(1).NextProof(); due.Sub(r.now) != reproveFirst<<(failures-1) {
+		t.Errorf("after %d failures, the pause is %v", failures, due.Sub(r.now))
+	}
+}

@@ -300,8 +300,10 @@ func (rr *reporter) ProofStatuses(now time.Time) (all []api.ProofStatus) {
 			s.Proof.Time, s.Proof.Since = rr.clock.TimeOfDay(p.Time), rr.clock.TimeOfDay(p.Since)
 			s.By = rr.nodeName(p.By)
 			s.ConfigChanged = p.Sum != n.Fingerprint
-			s.Proof.Routine = p.Routine && rr.prover.proverOf(n.ID) != 0 // Otherwise nobody can repeat it.
-			s.Expired = rr.clock.At(now).Sub(p.Time) > s.Proof.MaxAge()
+			isRepeated := rr.prover.proverOf(n.ID) != 0 && !n.SendsInClear
+			s.Proof.Routine = p.Routine && isRepeated
+			age := rr.clock.At(now).Sub(p.Time)
+			s.Expired, s.Unrenewed = age > s.Proof.MaxAge(), n.SendsInClear && age > api.RoutineProofMaxAge
 			s.SelfChecked = rr.prover.isSelfProof(*p)
 		}
 		all = append(all, s)

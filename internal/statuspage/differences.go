@@ -30,10 +30,13 @@ func (p *Page) addRemarks(st *api.Status) {
 // shownRemarks is how many remarks "haobox status" prints. Our choice: they must not push the problems off the screen.
 const shownRemarks = 5
 
-// remarksText prints the first remarks, after an empty line. It is "" if there are none.
+// remarksText prints the notes on fencing and the first remarks, after an empty line. It is "" if there are none.
 func (p *Page) remarksText() (out string) {
-	if len(p.Remarks) == 0 {
+	if len(p.FencingNotes)+len(p.Remarks) == 0 {
 		return ""
+	}
+	for _, note := range p.FencingNotes {
+		out += note + "\n"
 	}
 	for _, r := range p.Remarks[:min(len(p.Remarks), shownRemarks)] {
 		text, remedy := r.Describe()

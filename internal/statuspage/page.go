@@ -153,6 +153,8 @@ type Page struct {
 	Hosts []System `json:"hosts,omitempty"`
 	// Drills has the last result of each step of each service that has had a drill.
 	Drills []api.DrillResult `json:"drills,omitempty"`
+	// FencingNotes has a sentence for each node whose fencing counts as proven, but is not checked routinely.
+	FencingNotes []string `json:"fencing_notes,omitempty"`
 	// Remarks say how the nodes of the services differ.
 	Remarks []Remark `json:"remarks,omitempty"`
 	// NoCluster says that the machine has neither a cluster.conf nor daemons.

@@ -30,6 +30,12 @@ const (
 	KindCertificateInvalid api.ProblemKind = "fence-certificate-invalid"
 )
 
+// These texts explain api.ProofStatus.Unrenewed.
+const (
+	withoutTLS = "it is not checked routinely, because the password would be sent without TLS"
+	tlsRemedy  = "for routine checks, use TLS or fence_zvm"
+)
+
 // proven reports whether the others could fence a node, as far as a proof shows it.
 func (f Facts) proven(node string) bool {
 	wrong := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool {
@@ -110,6 +116,10 @@ func (p *Page) judgeProofs(f Facts) {
 			x = broken(s)
 		case s.Member && !s.Proven():
 			x = unproven(s)
+		case s.Member && s.Unrenewed:
+			p.FencingNotes = append(p.FencingNotes, fmt.Sprintf("The fencing of %s was last proven at %s: %s; %s.",
+				s.Name, formatTime(s.Proof.Time.Local()), withoutTLS, tlsRemedy))
+			continue
 		default:
 			continue
 		}
@@ -167,6 +177,11 @@ func unproven(s api.ProofStatus) api.Problem {
 	default: // The proof has expired.
 		x.Kind, x.Since = KindFencingOld, s.Proof.Time.Add(s.Proof.MaxAge())
 		x.Text += " was last proven at " + formatTime(s.Proof.Time.Local())
+		if s.Unrenewed {
+			x.Text += ": " + withoutTLS
+			x.Remedy = `run "haobox fence check" on each node; ` + tlsRemedy
+			return x
+		}
 		why, byHand = cmp.Or(s.WaitReason, "no automatic check has succeeded since"), true
 	}
 	x.Text += ": " + why

@@ -56,6 +56,9 @@ func TestProofs(t *testing.T) {
 			text: "it has no status$", remedy: "^use"},
 		{name: "changed", status: with(status{Member: true, ConfigChanged: true}, fails),
 			want: []problem{{Level: api.LevelBusy, Kind: "fencing-changed"}}},
+		{name: "old, without TLS", status: with(status{Member: true, Expired: true, Unrenewed: true}, works),
+			want: []problem{{Level: api.LevelBusy, Kind: "fencing-proof-old"}},
+			text: "without TLS$", remedy: `^run "haobox fence check".*fence_zvm`},
 		{name: "old", status: with(status{Member: true, Expired: true}, works),
 			want: []problem{{Level: api.LevelBusy, Kind: "fencing-proof-old"}}},
 		{name: "failed", status: with(member, fails), want: []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
@@ -96,5 +99,20 @@ func TestProofs(t *testing.T) {
 		if f.proven("a") != tc.proven {
 			t.Errorf("%s: proven is %t", tc.name, !tc.proven)
 		}
+	}
+}
+
+// TestProofs_Unrenewed: a proof that still counts, but is not renewed, is no problem. Its age is shown.
+func TestProofs_Unrenewed(t *testing.T) {
+	t.Parallel()
+	proof := &api.Proof{Time: now, Answers: []api.DeviceAnswer{{Outcome: api.OutcomeWorks}}}
+	var p Page
+	p.judgeProofs(Facts{Proofs: []api.ProofStatus{
+		{Name: "a", HasMethods: true, Member: true, Proof: proof},
+		{Name: "b", HasMethods: true, Member: true, Proof: proof, Unrenewed: true},
+	}})
+	want := regexp.MustCompile(`^\nThe fencing of b was last proven at .* without TLS; .*\n$`)
+	if text := p.remarksText(); p.Problems != nil || !want.MatchString(text) {
+		t.Errorf("got %q, and the problems %v", text, p.Problems)
 	}
 }

@@ -147,7 +147,7 @@ func (p *peer) withoutLists() *peer {
 	if p.status != nil {
 		s := *p.status
 		s.Problems, s.CanLose, s.Nodes, s.Services, s.Standby, s.Drills = nil, nil, nil, nil, nil, nil
-		s.Systems, s.Hosts, s.Promises, s.LastErrors, s.Remarks = nil, nil, nil, nil, nil
+		s.Systems, s.Hosts, s.Promises, s.LastErrors, s.Remarks, s.FencingNotes = nil, nil, nil, nil, nil, nil
 		out.status = &s
 	}
 	return &out

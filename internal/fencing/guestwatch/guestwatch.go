@@ -30,9 +30,11 @@ type Driver interface {
 	// addresses known for a time without a name server. It returns the certificates that the agent needs, and nil for
 	// an agent of another kind.
 	Inspect(ctx context.Context, env platform.Env, agent string, options []byte) []Certificate
-	// Reach connects to the servers of a fence agent's options, and sends no request. It returns an error if none of
-	// them takes the connection, and nil for an agent of another kind.
+	// Reach connects to the servers of a fence agent's options, and sends no request. It returns nil if all of them
+	// take the connection, and for an agent of another kind. If only some do, the error is a [SomeDownError].
 	Reach(ctx context.Context, env platform.Env, agent string, options []byte) error
+	// SendsInClear reports whether a fence agent's password would cross a network unencrypted. It connects to nothing.
+	SendsInClear(env platform.Env, agent string, options []byte) bool
 	// Identify asks the hosts of a fence device which of their guests this machine is. It logs in at most once. The
 	// reply is zero if the driver cannot tell, and for an agent of another kind.
 	Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (machineid.Reply, error)

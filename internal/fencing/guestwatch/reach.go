@@ -3,7 +3,7 @@ package guestwatch
 import (
 	"cmp"
 	"context"
-	"slices"
+	"fmt"
 	"time"
 
 	"github.com/haobox/haobox/internal/config"
@@ -13,9 +13,15 @@ import (
 	"github.com/haobox/haobox/platform/transport"
 )
 
-// ReachServers implements [Driver.Reach] for the servers of one fence device. It returns nil if any of them takes a
-// connection, and otherwise the first error. limit bounds the lookup of each name. A server whose certificate is not
-// trusted counts as reached, because [Driver.Inspect] reports that.
+// SomeDownError has the indexes of a device's servers that take no connection, while others do.
+type SomeDownError []int
+
+func (e SomeDownError) Error() string {
+	return fmt.Sprintf("the servers %v take no connection", []int(e))
+}
+
+// ReachServers implements [Driver.Reach] for the servers of one fence device. limit bounds the lookup of each name.
+// A server whose certificate is not trusted counts as reached, because [Driver.Inspect] reports that.
 func ReachServers(ctx context.Context, env platform.Env, servers []*transport.Dialer, limit time.Duration) error {
 	faults := parallel.Run(len(servers), func(i int) error {
 		servers[i].LookUp(ctx, agentproto.AddressBook(env, limit, nil))
@@ -27,8 +33,14 @@ func ReachServers(ctx context.Context, env platform.Env, servers []*transport.Di
 		}
 		return err
 	})
-	if slices.Contains(faults, nil) {
-		return nil
+	var down SomeDownError
+	for i, err := range faults {
+		if err != nil {
+			down = append(down, i)
+		}
+	}
+	if down != nil && len(down) < len(servers) {
+		return down
 	}
 	return cmp.Or(faults...)
 }
@@ -54,4 +66,16 @@ func (s Set) Reach(ctx context.Context, env platform.Env, conf *config.Config, n
 		}
 	}
 	return byName
+}
+
+// SendsInClear reports whether the password of one of a node's fence devices would cross a network unencrypted.
+func (s Set) SendsInClear(env platform.Env, conf *config.Config, n config.Node) bool {
+	for _, use := range usesOf(conf, []config.Node{n}) {
+		for _, d := range s {
+			if d.SendsInClear(env, use.device.Agent, use.input) {
+				return true
+			}
+		}
+	}
+	return false
 }

@@ -35,6 +35,8 @@ func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	switch worked := s.Answered(ev); {
 	case ev.Failure != ExitedItself && ev.Failure != TimedOut:
 		return // The device was not asked, or had no chance to answer.
+	case api.CauseOneAddress.In(ev.Detail):
+		return // The other addresses answer in time. With longer limits, a fencing would only wait longer for this one.
 	case worked && took >= slowRun:
 		return // It may have needed the longer limits.
 	case !worked && missedLimit:

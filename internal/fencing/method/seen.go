@@ -49,8 +49,8 @@ func (r *Run) knownGuestArg(d config.Device) string {
 	switch {
 	case !r.conf.FenceAgent(d).UnknownIsOff: // This hypervisor does not mistake an unknown name for an inactive guest.
 		return ""
-	case r.opt.Brief: // A full test has worked lately, so one request for the status is enough.
-		return "verify_plug=auto\n"
+	case r.opt.Brief: // A full test has worked lately, so one request to each address is enough.
+		return "verify_plug=addresses\n"
 	case r.opt.Running: // This is a test. It must fail if the device could not prove the running guest off later.
 		return "verify_plug=device\n"
 	case slices.Contains(r.opt.Seen, GuestOf(r.conf, d)): // The guest exists, so the agent need not look it up.

@@ -24,10 +24,10 @@ func TestSeen(t *testing.T) {
 		return SeenBy(c, &c.Nodes[0], proof)
 	}
 	for want, all := range map[string][]Options{
-		"1 1":           {{}},
-		"0 0":           {{Seen: seen(api.CodeStatusOn, true)}},
-		"device device": {{Running: true}},
-		"auto auto":     {{Running: true, Brief: true}},
+		"1 1":                 {{}},
+		"0 0":                 {{Seen: seen(api.CodeStatusOn, true)}},
+		"device device":       {{Running: true}},
+		"addresses addresses": {{Running: true, Brief: true}},
 		"0 1": {
 			{Seen: seen(api.CodeStatusOff, true)}, {Seen: seen(api.CodeStatusOff, false)},
 			{Seen: seen(api.CodeStatusError, true)},

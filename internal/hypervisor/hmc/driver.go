@@ -109,3 +109,6 @@ type idle struct{}
 func (idle) CanProveOff(context.Context, cluster.NodeID, string) bool { return true }
 
 func (idle) Devices() []selfcheck.Device { return nil }
+
+// SendsInClear returns false, because the HMC speaks only TLS.
+func (Driver) SendsInClear(platform.Env, string, []byte) bool { return false }

@@ -71,3 +71,6 @@ func (h Host) inspect(ctx context.Context, env platform.Env) []guestwatch.Certif
 	c.Subject, c.Expires = first.Subject.String(), first.NotAfter
 	return []guestwatch.Certificate{c}
 }
+
+// SendsInClear returns false, because the agent has no password.
+func (Driver) SendsInClear(platform.Env, string, []byte) bool { return false }

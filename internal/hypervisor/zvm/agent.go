@@ -440,6 +440,9 @@ func (r *request) power(ctx context.Context, env platform.Env, log *agentproto.L
 		for _, plug := range r.plugs {
 			p.Guest, p.Action = plug, step
 			o := d.fence(ctx, p)
+			if o.Err == nil && o.On && r.testsAddresses() {
+				o.Err = d.proveAddresses(ctx, p)
+			}
 			if o.Err != nil && logonOfReboot {
 				log.Warn(agentproto.WaitingOn.String() + ": " + o.Err.Detail)
 				continue // All guests are off, so the reboot has fenced.

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/fencing/agentproto"
@@ -66,7 +67,7 @@ func (Driver) Inspect(ctx context.Context, env platform.Env, agent string, optio
 	return slices.Concat(found...)
 }
 
-// Reach returns an error if none of the servers of a z/VM agent accepts a connection. It sends no request.
+// Reach returns an error unless all servers of a z/VM agent accept a connection. It sends no request.
 func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options []byte) error {
 	name := path.Base(agent)
 	if name != IP && name != IUCV {
@@ -83,6 +84,25 @@ func (Driver) Reach(ctx context.Context, env platform.Env, agent string, options
 		}
 	}
 	return guestwatch.ReachServers(ctx, env, servers, agentproto.LookupLimit(r.values))
+}
+
+// SendsInClear reports whether a run of fence_zvmip uses TCP without TLS.
+func (Driver) SendsInClear(env platform.Env, agent string, options []byte) bool {
+	return (&Agent{Name: path.Base(agent)}).sendsInClear(env, options)
+}
+
+func (a *Agent) sendsInClear(env platform.Env, options []byte) bool {
+	if a.Name != IP {
+		return false
+	}
+	r, err := a.request(env, options)
+	if err != nil { // The agent would refuse the options, and send nothing.
+		return false
+	}
+	return slices.ContainsFunc(strings.Split(r.values.Text("ip"), ","), func(address string) bool {
+		e, err := endpoint(IP, strings.TrimSpace(address), r.values)
+		return err == nil && strings.HasPrefix(e.Text, "tcp")
+	})
 }
 
 // tryPassword logs in at the first address that answers.

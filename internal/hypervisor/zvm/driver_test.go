@@ -1,14 +1,17 @@
 package zvm
 
 import (
+	"errors"
 	"io"
 	"net"
+	"slices"
 	"testing"
 
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
-// TestReach: one address that takes a connection is enough, and it is sent nothing.
+// TestReach: the addresses that take no connection are told apart, and the others are sent nothing.
 func TestReach(t *testing.T) {
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -24,8 +27,8 @@ func TestReach(t *testing.T) {
 	if reach("127.0.0.2") == nil {
 		t.Error("a closed port counts as reached")
 	}
-	if err := reach("127.0.0.2,127.0.0.1"); err != nil {
-		t.Fatal(err)
+	if down, _ := errors.AsType[guestwatch.SomeDownError](reach("127.0.0.2,127.0.0.1")); !slices.Equal(down, []int{0}) {
+		t.Fatalf("the servers %v are down, want the first", []int(down))
 	}
 	conn, err := l.Accept()
 	if err != nil {
@@ -34,5 +37,29 @@ func TestReach(t *testing.T) {
 	defer conn.Close()
 	if sent, _ := io.ReadAll(conn); len(sent) > 0 {
 		t.Errorf("the server got %q", sent)
+	}
+}
+
+func TestSendsInClear(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		agent, options, defaults string
+		want                     bool
+	}{
+		{IP, "ip=vm", "", false},
+		{IP, "ip=vm\ndisable_ssl=1", "", true},
+		{IP, "ip=vm\nssl=0", "", true},
+		{IP, "ip=vm", "disable_ssl=1", true},
+		{IP, "ip=unix:/s\ndisable_ssl=1", "", false},
+		{IUCV, "", "disable_ssl=1", false},
+	} {
+		env := platformtest.NewEnv(t).Env
+		err := errors.Join(env.FS.MkdirAll("/etc/haobox", 0o755), env.FS.WriteFile(DefaultsFile, []byte(tc.defaults), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := (Driver{}).SendsInClear(env, "/usr/sbin/"+tc.agent, []byte(tc.options)); got != tc.want {
+			t.Errorf("%+v: got %v", tc, got)
+		}
 	}
 }

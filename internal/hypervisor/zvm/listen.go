@@ -5,6 +5,9 @@
 // The listener counts two kinds of failure. A "loss" is a subscription that ended early, perhaps because another node
 // with the same SMAPI user has subscribed; after several, this node leaves the events to the other one. A "dud" is one
 // that never delivered, perhaps because an old subscription blocks it; after several, the listener unsubscribes.
+//
+// Each request has the password. So without TLS, the listener tests a subscription only until it has worked, and then
+// relies on TCP's keepalive. The pause between subscriptions that do not last has no limit then.
 
 package zvm
 
@@ -114,6 +117,7 @@ type Listener struct {
 	// Listen owns these fields. The goroutine of heartbeat also writes pause and aliveSince, but only while subscribe
 	// is running, and subscribe waits for its end. Provable reads standalone from any goroutine.
 	pause          time.Duration // It comes before the next subscription.
+	clearPause     time.Duration // Without TLS, it is the least pause after a subscription that has sent the password.
 	unreachable    bool          // The last subscription got no connection.
 	aliveSince     time.Time     // The last subscription has worked since then. It is zero if it never did.
 	losses         int           // So many subscriptions in a row have worked, but not for steadyAfter.
@@ -134,6 +138,7 @@ func (l *Listener) Listen(ctx context.Context) {
 		if l.unreachable {
 			l.pause = min(l.pause, reconnectMax)
 		}
+		steady := !l.aliveSince.IsZero() && l.Env.Clock.Now().Sub(l.aliveSince) >= steadyAfter
 		l.countEnd(err)
 		switch {
 		case WrongPassword(err):
@@ -154,9 +159,25 @@ func (l *Listener) Listen(ctx context.Context) {
 		default:
 			l.OnBroken(err, RetryAdvice)
 		}
-		_ = l.Env.Clock.Sleep(ctx, l.pause) // subscribe notices the end
+		_ = l.Env.Clock.Sleep(ctx, l.pauseAfter(err, steady)) // subscribe notices the end
 	}
 }
+
+// pauseAfter returns how long Listen waits after a subscription has ended with err. steady says that it has lasted.
+func (l *Listener) pauseAfter(err error, steady bool) time.Duration {
+	if steady {
+		l.clearPause = 0
+	}
+	_, badOptions := errors.AsType[*agentproto.UsageError](err)
+	sentNothing := l.unreachable || badOptions || errors.Is(err, ErrWithheld)
+	if sentNothing || !l.sendsInClear() {
+		return l.pause
+	}
+	l.clearPause = max(2*l.clearPause, l.pause)
+	return l.clearPause
+}
+
+func (l *Listener) sendsInClear() bool { return l.Agent.sendsInClear(l.Env, l.Options) }
 
 // countEnd counts a subscription that has ended as a loss or as a dud. Any other end resets both counts, because it
 // does not point to a competing subscriber: the server may just have restarted.
@@ -372,6 +393,10 @@ func (l *Listener) heartbeat(ctx context.Context, heard <-chan struct{}) error {
 			}
 			wait, tries, l.pause = HeartbeatEvery, 0, 0 // It works, so Listen's back-off begins again.
 		case <-silent:
+			if !l.aliveSince.IsZero() && l.sendsInClear() {
+				l.OnAlive() // The connection is still open.
+				continue
+			}
 			if tries == heartbeatTries {
 				return ErrNoHeartbeat
 			}

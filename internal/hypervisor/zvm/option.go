@@ -138,10 +138,11 @@ var options = slices.Concat([]agentproto.Option{
 		Summary: "Use IPv6 addresses only"},
 	{Name: "missing_as_off", Long: "missing-as-off", Kind: agentproto.Boolean,
 		Summary: "Treat a guest that does not exist as off, even if its name is only misspelt"},
-	{Name: "verify_plug", Long: "verify-plug", Arg: "0|1|auto|device", Kind: agentproto.Select,
-		Choices: []string{"auto", "0", "1", "device"}, Default: "auto",
+	{Name: "verify_plug", Long: "verify-plug", Arg: "0|1|auto|device|addresses", Kind: agentproto.Select,
+		Choices: []string{"auto", "0", "1", "device", "addresses"}, Default: "auto",
 		Summary: "When to check that an inactive guest exists: auto for off and reboot, 1 also for status, 0 never; " +
-			"device is like 0, but status fails for a running guest that the device could not prove off"},
+			"device is like 0, but status fails for a running guest that the device could not prove off; " +
+			"addresses is like auto, but status of a running guest needs an answer from each address"},
 	{Name: AllSystems, Long: "all-systems", Kind: agentproto.Boolean,
 		Summary: "Declare that ip names every z/VM system that can run the guest: a single system, " +
 			"or all members of its SSI cluster; needed if the user may not call SSI_Query"},

@@ -330,11 +330,12 @@ func (w *watcher) deviceCanProveOff(ctx context.Context, dev *watchedDevice, nod
 }
 
 // pollMembers asks for the members of a device's SSI cluster as often as a subscription sends heartbeats, and
-// whenever a subscription begins or ends. Without an answer, the last one stands.
+// whenever a subscription begins or ends. Without an answer, the last one stands. Without TLS, it asks by the clock only
+// until all members are joined, and ever more rarely.
 func (w *watcher) pollMembers(ctx context.Context, dev *watchedDevice) {
 	l := w.newListener(dev, 0) // Members begins with this address, and tries the others if it fails.
 	w.host.AwaitSecrets(ctx)
-	for ctx.Err() == nil {
+	for pause := HeartbeatEvery; ctx.Err() == nil; {
 		ssi, err := l.Members(ctx)
 		if Forbidden(err) { // Each further question would be a line in z/VM's security log.
 			return
@@ -344,10 +345,17 @@ func (w *watcher) pollMembers(ctx context.Context, dev *watchedDevice) {
 			w.ssi[dev.name] = ssi
 			w.mu.Unlock()
 		}
-		due, stop := l.Env.Clock.After(HeartbeatEvery)
+		due, stop := l.Env.Clock.After(pause)
+		if l.sendsInClear() {
+			pause *= 2
+			if err == nil && len(ssi.Away()) == 0 {
+				due = nil
+			}
+		}
 		select {
 		case <-due:
 		case <-dev.subscriptionChanged:
+			pause = HeartbeatEvery
 		case <-ctx.Done():
 		}
 		stop()

@@ -35,6 +35,11 @@ func (h *testHost) ProveAgain()                      { h.proofs.Add(1) }
 func (h *testHost) AwaitSecrets(context.Context)     {}
 
 func (h *testHost) Vote(v fencing.Vote) {
+	if v.Verb == api.VoteWatch {
+		h.mu.Lock()
+		h.beats++
+		h.mu.Unlock()
+	}
 	if v.Verb != api.VoteWatch {
 		h.add(fmt.Sprintf("%s %d (%s)", v.Verb, v.Node, v.Guest))
 	}
@@ -230,4 +235,37 @@ func TestWatch_Unreachable(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestWatch_WithoutTLS: an idle watcher does not keep sending the password, and still gets the events.
+func TestWatch_WithoutTLS(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, twoMembers())
+		h := b.watch(t, "ipaddr=ZVM1,ZVM2\ndisable_ssl=1\n")
+		h.expect(t, 10*time.Second)
+		before := b.requests("")
+		if renewals := h.expect(t, time.Hour); renewals < int(time.Hour/HeartbeatEvery) {
+			t.Errorf("the promise to report was renewed %d times", renewals)
+		}
+		if n := b.requests("") - before; n != 0 {
+			t.Errorf("an idle watcher has sent the password %d times", n)
+		}
+		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
+		h.expect(t, 5*time.Second, "off 1")
+	})
+}
+
+// TestListen_WithoutTLS: subscriptions that never work are tried ever more rarely.
+func TestListen_WithoutTLS(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		b.fault(t, "function=Event_Subscribe,do=code,rc=100,rs=16")
+		b.listen(t, manualStdin+"disable_ssl=1\n")
+		time.Sleep(24 * time.Hour)
+		if n := b.requests(smapi.EventSubscribe); n != 5 { // After 0, 1, 3, 7 and 15 hours.
+			t.Errorf("%d subscriptions in a day, want 5", n)
+		}
+	})
 }

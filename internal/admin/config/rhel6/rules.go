@@ -224,8 +224,8 @@ func (g *migration) fencing(c *config.Config) {
 			!slices.ContainsFunc(d.Args, func(a config.Arg) bool { return strings.Contains(a.Name, "ssl") }):
 			d.Elem.SetAttr("disable_ssl", "1")
 			g.addRow(Changed, d.Elem, what, "fence_zvmip uses TLS; the RHEL 6 version did not", `disable_ssl="1"`,
-				"remove it when z/VM's SMAPI server has TLS: until then the password crosses the network in "+
-					"clear text")
+				"remove it when z/VM's SMAPI server has TLS, or use fence_zvm, which needs no password: until then "+
+					`the password crosses the network in clear text, and only "haobox fence check" renews the proof`)
 		}
 	}
 	for _, n := range c.Nodes {

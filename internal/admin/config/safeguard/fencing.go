@@ -59,6 +59,8 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candid
 			}
 			fault := tryNode(ctx, checker, conf, &node)
 			switch {
+			case api.CauseOneAddress.In(fault): // A new password must not have to wait until all systems are up.
+				warnings = append(warnings, fault)
 			case fault != "" && member:
 				return []string{fault}, warnings
 			case fault != "":

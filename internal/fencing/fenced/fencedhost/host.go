@@ -165,7 +165,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 		host: watcherHost{h}, drivers: o.Drivers, conf: d.Conf, nodeID: int(h.engine.Local().ID),
 		due: make(chan struct{}, 1),
 	}
-	h.Daemon = fenced.New(h, o.apply)
+	h.Daemon = fenced.New(h, func(c fencing.Config) fencing.Config { return h.markClearText(o.apply(c)) })
 	if err := h.Start(previousDomain); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@
 package fencedhost
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -15,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/fencing"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 )
 
 // These times are our choice.
@@ -30,6 +32,9 @@ const (
 type pathWatch struct {
 	// failingSince is when the first of the failed tries began, by the name of the device. Only update uses it.
 	failingSince map[string]time.Time
+	// someDown has the devices that are reached at only some of their addresses. Whether that matters is for a proof to
+	// say, because the other systems may be down. Only update uses it.
+	someDown map[string]guestwatch.SomeDownError
 	// lost are the devices that this node reports. Any goroutine may read it. It is nil before the first try.
 	lost atomic.Pointer[[]selfcheck.Device]
 }
@@ -44,9 +49,13 @@ func (w *pathWatch) devices() []selfcheck.Device {
 // update takes the result of one try, which lasted from began to ended. faults has the devices that were not reached.
 // It reports whether a path has begun to fail or is back.
 func (w *pathWatch) update(began, ended time.Time, faults map[string]error) (changed bool) {
-	since := map[string]time.Time{}
+	since, someDown := map[string]time.Time{}, map[string]guestwatch.SomeDownError{}
 	var lost []selfcheck.Device
 	for _, name := range slices.Sorted(maps.Keys(faults)) {
+		if down, is := errors.AsType[guestwatch.SomeDownError](faults[name]); is {
+			someDown[name] = down
+			continue
+		}
 		first, known := w.failingSince[name]
 		if !known {
 			first, changed = began, true
@@ -57,7 +66,8 @@ func (w *pathWatch) update(began, ended time.Time, faults map[string]error) (cha
 		}
 	}
 	changed = changed || len(since) != len(w.failingSince) // Without a new fault, another count means a path is back.
-	w.failingSince = since
+	changed = changed || !maps.EqualFunc(someDown, w.someDown, slices.Equal)
+	w.failingSince, w.someDown = since, someDown
 	w.lost.Store(&lost)
 	return changed
 }
@@ -82,7 +92,7 @@ func (h *daemonHost) watchPaths() {
 			h.d.Loop.Post(func() { h.Step(fencing.ProveAgain{}) })
 		}
 		pause = reachEvery
-		if len(faults) > 0 {
+		if len(h.paths.failingSince) > 0 {
 			pause = reachAgain
 		}
 	}

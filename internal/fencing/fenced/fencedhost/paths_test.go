@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/fencing/guestwatch"
 	"github.com/haobox/haobox/internal/statuspage"
 )
 
@@ -16,12 +17,15 @@ func TestPathWatch(t *testing.T) {
 	t.Parallel()
 	var w pathWatch
 	closed := map[string]error{"ZVM": syscall.ECONNREFUSED}
+	first := map[string]error{"ZVM": guestwatch.SomeDownError{0}}
+	second := map[string]error{"ZVM": guestwatch.SomeDownError{1}}
 	for i, step := range []struct {
 		faults           map[string]error
 		changed, problem bool
 	}{
 		{nil, false, false}, {closed, true, false}, {closed, false, false}, {nil, true, false},
 		{closed, true, false}, {closed, false, false}, {closed, false, true}, {nil, true, false},
+		{second, true, false}, {second, false, false}, {second, false, false}, {first, true, false}, {nil, true, false},
 	} {
 		now := time.Unix(1, 0).Add(time.Duration(i) * reachAgain)
 		changed := w.update(now, now, step.faults)

@@ -37,6 +37,18 @@ func (h *daemonHost) routineAgents() fenceexec.Runner {
 	}
 }
 
+// markClearText tells the core whose proofs would send a password unencrypted. cluster.conf alone does not show that,
+// because an agent has defaults on each machine.
+func (h *daemonHost) markClearText(c fencing.Config) fencing.Config {
+	conf := h.d.Conf()
+	for i, n := range c.Nodes {
+		if node := conf.NodeByID(int(n.ID)); node != nil {
+			c.Nodes[i].SendsInClear = h.opts.Drivers.SendsInClear(h.agentEnv, conf, *node)
+		}
+	}
+	return c
+}
+
 // AskStatus runs an agent for a proof. It makes the host a [fenced.Prover]. It returns at once, and ended is later
 // called in the daemon's event loop, also after kill.
 func (h *daemonHost) AskStatus(agent method.Start, ended func(method.Ended)) (kill func()) {
