@@ -26,7 +26,8 @@ func (s SharedMachine) Fault() string {
 
 // Remedy names the command that corrects it.
 func (s SharedMachine) Remedy() string {
-	return fmt.Sprintf(`give each node its own machine with "haobox fence set %s --node NODE=PORT"`, clip(s.Device.Name))
+	return fmt.Sprintf(`give each node its own machine with "haobox fence set %s --node NODE=PORT"`,
+		clip(s.Device.Name))
 }
 
 // controlled is a machine that a fence device controls. Equal values are certain to be the same machine.
@@ -96,7 +97,8 @@ func (c *Config) SharedMachines() (all []SharedMachine) {
 				owners[m] = cmp.Or(owners[m], n.Name)
 			}
 			if i := slices.IndexFunc(machines, func(m controlled) bool { return owners[m] != n.Name }); i >= 0 {
-				all = append(all, SharedMachine{Node: n.Name, Other: owners[machines[i]], Device: d, Plug: machines[i].plug})
+				m := machines[i]
+				all = append(all, SharedMachine{Node: n.Name, Other: owners[m], Device: d, Plug: m.plug})
 			}
 		}
 	}

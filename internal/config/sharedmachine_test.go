@@ -33,8 +33,10 @@ func TestSharedMachines(t *testing.T) {
 		{"a port of TCP", `name="old"`, `name="old"`, ""},
 	} {
 		doc, err := Parse("c", []byte(`<cluster name="c" config_version="1"><clusternodes>
-			<clusternode name="n1" nodeid="1"><fence><method name="1"><device `+tc.first+`/></method></fence></clusternode>
-			<clusternode name="n2" nodeid="2"><fence><method name="1"><device `+tc.second+`/></method></fence></clusternode>
+			<clusternode name="n1" nodeid="1"><fence><method name="1">
+			<device `+tc.first+`/></method></fence></clusternode>
+			<clusternode name="n2" nodeid="2"><fence><method name="1">
+			<device `+tc.second+`/></method></fence></clusternode>
 			</clusternodes><fencedevices>`+devices+`</fencedevices></cluster>`))
 		if err != nil {
 			t.Fatal(err)

@@ -344,7 +344,8 @@ func TestFingerprint(t *testing.T) {
 // TestProve_WithoutTLS: a proof that has worked is not repeated by the clock, and status says how old it is.
 func TestProve_WithoutTLS(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 2, withPowerStatus, func(c *Config) { c.Nodes[0].SendsInClear, c.Nodes[1].SendsInClear = true, true })
+	inClear := func(c *Config) { c.Nodes[0].SendsInClear, c.Nodes[1].SendsInClear = true, true }
+	r := newRig(t, 2, withPowerStatus, inClear)
 	if n := r.proveWhenDue(time.Hour); n[1] != 1 || n[2] != 1 {
 		t.Errorf("the nodes were proven %v times, want once each", n)
 	}

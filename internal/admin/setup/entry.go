@@ -262,8 +262,8 @@ func SharesTarget(conf *config.Config, node string, own config.Device) string {
 	if shared, is := conf.SharedMachine(node, own); is {
 		return shared.Other
 	}
-	// A device without a plug, such as a server's own controller, is likely to have one machine for each address. target
-	// returns "" if the agent has a plug, or goes by the node's name.
+	// A device without a plug, such as a server's own controller, is likely to have one machine for each address.
+	// target returns "" if the agent has a plug, or goes by the node's name.
 	target := func(d config.Device) (machine string) {
 		args := conf.FenceOptions(d)
 		ip, key := valueOf(args, cmp.Or(conf.FenceAgent(d).HostOption, "ip")), valueOf(args, "key")

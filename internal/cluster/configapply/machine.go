@@ -57,7 +57,8 @@ func (n *Node) swapIn(ctx context.Context, conf *config.Config, machine config.M
 	for _, other := range conf.Nodes {
 		// The partition of a z/VM system may be that of several nodes.
 		switchesOff := slices.ContainsFunc(other.Devices(), func(d config.Device) bool {
-			return !conf.FenceAgent(d).AsksHost && conf.CompareDevice(other.Name, d, machine, "").Match == config.MatchSame
+			same := conf.CompareDevice(other.Name, d, machine, "").Match == config.MatchSame
+			return same && !conf.FenceAgent(d).AsksHost
 		})
 		if !switchesOff {
 			continue
@@ -68,7 +69,8 @@ func (n *Node) swapIn(ctx context.Context, conf *config.Config, machine config.M
 			continue
 		}
 		if own := conf.CompareNode(node, machine, "this machine"); own.Match == config.MatchDiffers {
-			return fmt.Sprintf("%s, and fencing %s would switch this machine off; correct both ports", own.Fault, other.Name)
+			return fmt.Sprintf("%s, and fencing %s would switch this machine off; correct both ports",
+				own.Fault, other.Name)
 		}
 	}
 	return ""

@@ -13,8 +13,8 @@ type Issues struct {
 	// All has all of them, in the order of the file.
 	All []config.Issue
 	// Fault is the first issue for which the edit must be refused, or nil. That is a breach of the grammar, one
-	// machine for two nodes, or a contradiction in an element below <rm> that the edit has changed. Other contradictions
-	// are allowed, because some changes take several edits, such as that from two nodes to three.
+	// machine for two nodes, or a contradiction in an element below <rm> that the edit has changed. Other
+	// contradictions are allowed, because some changes take several edits, such as that from two nodes to three.
 	Fault *config.Issue
 	// Open is the first of the other contradictions, which a later edit has to repair, or nil.
 	Open *config.Issue

@@ -43,7 +43,7 @@ func (r *Run) refusal(number int, devices []config.Device) []step {
 		switch {
 		case verdict.Match == config.MatchDiffers && own == verdict:
 			failing.detail = fmt.Sprintf(`%s; run "%s"`, verdict.Fault, verdict.Remedy)
-		case isShared && own.Match != config.MatchSame: // If the machine has said that it is this node, the other is wrong.
+		case isShared && own.Match != config.MatchSame: // With MatchSame, the other node has the wrong port.
 			failing.detail = shared.Fault() + "; " + shared.Remedy()
 		case !r.opt.Running && r.hasCalledOff(d): // A test of a running node still asks, as "on" clears the device.
 			failing.detail = fmt.Sprintf("fence device %s reported %s as off while it was running, "+

@@ -85,7 +85,8 @@ func TestSharedGuest(t *testing.T) {
 func TestOwnGuest(t *testing.T) {
 	t.Parallel()
 	doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><clusternodes>
-		<clusternode name="n1" nodeid="1"><fence><method name="1"><device name="z" port="N1"/></method></fence></clusternode>
+		<clusternode name="n1" nodeid="1"><fence><method name="1">
+		<device name="z" port="N1"/></method></fence></clusternode>
 		</clusternodes><fencedevices><fencedevice name="z" agent="fence_zvmip" ip="vm"/></fencedevices></cluster>`))
 	if err != nil {
 		t.Fatal(err)

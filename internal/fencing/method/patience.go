@@ -36,7 +36,7 @@ func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	case ev.Failure != ExitedItself && ev.Failure != TimedOut:
 		return // The device was not asked, or had no chance to answer.
 	case api.CauseOneAddress.In(ev.Detail):
-		return // The other addresses answer in time. With longer limits, a fencing would only wait longer for this one.
+		return // The other addresses answer in time. Longer limits would only make a fencing wait for this one.
 	case worked && took >= slowRun:
 		return // It may have needed the longer limits.
 	case !worked && missedLimit:

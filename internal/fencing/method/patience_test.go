@@ -15,16 +15,16 @@ func TestPatience(t *testing.T) {
 		// The factors after each of four runs that begin without one, and after a run with the factor 4.
 		want []int
 	}{
-		"no answer":            {failed("Connection timed out: z: no answer"), time.Minute, []int{2, 4, 8, 8, 8}},
-		"a slow script":        {failed("password_script gave no answer in 10 s"), time.Minute, []int{2, 4, 8, 8, 8}},
-		"the agent's limit":    {Ended{Failure: TimedOut}, time.Minute, []int{2, 4, 8, 8, 8}},
-		"no connection":        {failed("Unable to connect/login"), time.Minute, []int{2, 2, 2, 2, 2}},
-		"a closed port":        {failed("connect: connection refused"), time.Minute, []int{0, 0, 0, 0, 0}},
-		"a wrong password":     {failed("BAD_USER_PW"), time.Second, []int{0, 0, 0, 0, 0}},
-		"one of the addresses": {failed("one of its addresses fails: no answer in 5 s"), time.Minute, []int{0, 0, 0, 0, 4}},
-		"a slow success":       {Ended{}, time.Minute, []int{0, 0, 0, 0, 4}},
-		"a quick success":      {Ended{}, time.Second, []int{0, 0, 0, 0, 0}},
-		"it was not run":       {Ended{Failure: CannotExec}, 0, []int{0, 0, 0, 0, 4}},
+		"no answer":         {failed("Connection timed out: z: no answer"), time.Minute, []int{2, 4, 8, 8, 8}},
+		"a slow script":     {failed("password_script gave no answer in 10 s"), time.Minute, []int{2, 4, 8, 8, 8}},
+		"the agent's limit": {Ended{Failure: TimedOut}, time.Minute, []int{2, 4, 8, 8, 8}},
+		"no connection":     {failed("Unable to connect/login"), time.Minute, []int{2, 2, 2, 2, 2}},
+		"a closed port":     {failed("connect: connection refused"), time.Minute, []int{0, 0, 0, 0, 0}},
+		"a wrong password":  {failed("BAD_USER_PW"), time.Second, []int{0, 0, 0, 0, 0}},
+		"one address":       {failed("one of its addresses fails: no answer in"), time.Minute, []int{0, 0, 0, 0, 4}},
+		"a slow success":    {Ended{}, time.Minute, []int{0, 0, 0, 0, 4}},
+		"a quick success":   {Ended{}, time.Second, []int{0, 0, 0, 0, 0}},
+		"it was not run":    {Ended{Failure: CannotExec}, 0, []int{0, 0, 0, 0, 4}},
 	} {
 		p, got := Patience{}, []int(nil)
 		for i := range 5 {

@@ -133,7 +133,8 @@ type operation struct {
 // nextOperation returns what brings a partition closer to a state that it does not have.
 func (s *session) nextOperation(p partition, goal state) operation {
 	boot := func(name string) operation {
-		return operation{name: name, boots: true, detach: s.action == agentproto.Reboot && s.values.Bool("skip_wait_on")}
+		detach := s.action == agentproto.Reboot && s.values.Bool("skip_wait_on")
+		return operation{name: name, boots: true, detach: detach}
 	}
 	switch {
 	case p.state() == changing:

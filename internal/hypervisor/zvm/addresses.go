@@ -20,8 +20,8 @@ func (r *request) testsAddresses() bool {
 	return isTest && r.action == agentproto.Status && len(r.names) > 1
 }
 
-// proveAddresses returns why the members could not show that a running guest is off, or nil. It sends SSI_Query only if
-// one of them is silent, because z/VM logs each call that the user may not make.
+// proveAddresses returns why the members could not show that a running guest is off, or nil. It sends SSI_Query only
+// if one of them is silent, because z/VM logs each call that the user may not make.
 func (d *device) proveAddresses(ctx context.Context, p Plan) *agentproto.FaultError {
 	d.limitConnect(p.FirstAnswerLimit)
 	answers := make([]Answer, len(d.clients))
@@ -40,7 +40,8 @@ func (d *device) proveAddresses(ctx context.Context, p Plan) *agentproto.FaultEr
 	if errors.Join(faults...) == nil {
 		return nil
 	}
-	topology, err := d.queryTopology(ctx, func(_ context.Context, i int) (Answer, error) { return answers[i], faults[i] })
+	answered := func(_ context.Context, i int) (Answer, error) { return answers[i], faults[i] }
+	topology, err := d.queryTopology(ctx, answered)
 	if err == nil {
 		const warnOfGaps = false // The core has judged whether the device names all systems.
 		err = d.report(topology, warnOfGaps)

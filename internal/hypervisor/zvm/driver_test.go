@@ -27,7 +27,8 @@ func TestReach(t *testing.T) {
 	if reach("127.0.0.2") == nil {
 		t.Error("a closed port counts as reached")
 	}
-	if down, _ := errors.AsType[guestwatch.SomeDownError](reach("127.0.0.2,127.0.0.1")); !slices.Equal(down, []int{0}) {
+	down, _ := errors.AsType[guestwatch.SomeDownError](reach("127.0.0.2,127.0.0.1"))
+	if !slices.Equal(down, []int{0}) {
 		t.Fatalf("the servers %v are down, want the first", []int(down))
 	}
 	conn, err := l.Accept()
@@ -54,7 +55,8 @@ func TestSendsInClear(t *testing.T) {
 		{IUCV, "", "disable_ssl=1", false},
 	} {
 		env := platformtest.NewEnv(t).Env
-		err := errors.Join(env.FS.MkdirAll("/etc/haobox", 0o755), env.FS.WriteFile(DefaultsFile, []byte(tc.defaults), 0o600))
+		err := errors.Join(env.FS.MkdirAll("/etc/haobox", 0o755),
+			env.FS.WriteFile(DefaultsFile, []byte(tc.defaults), 0o600))
 		if err != nil {
 			t.Fatal(err)
 		}

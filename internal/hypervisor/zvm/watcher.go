@@ -330,8 +330,8 @@ func (w *watcher) deviceCanProveOff(ctx context.Context, dev *watchedDevice, nod
 }
 
 // pollMembers asks for the members of a device's SSI cluster as often as a subscription sends heartbeats, and
-// whenever a subscription begins or ends. Without an answer, the last one stands. Without TLS, it asks by the clock only
-// until all members are joined, and ever more rarely.
+// whenever a subscription begins or ends. Without an answer, the last one stands. Without TLS, it asks by the clock
+// only until all members are joined, and ever more rarely.
 func (w *watcher) pollMembers(ctx context.Context, dev *watchedDevice) {
 	l := w.newListener(dev, 0) // Members begins with this address, and tries the others if it fails.
 	w.host.AwaitSecrets(ctx)

@@ -32,8 +32,8 @@ const (
 type pathWatch struct {
 	// failingSince is when the first of the failed tries began, by the name of the device. Only update uses it.
 	failingSince map[string]time.Time
-	// someDown has the devices that are reached at only some of their addresses. Whether that matters is for a proof to
-	// say, because the other systems may be down. Only update uses it.
+	// someDown has the devices that are reached at only some of their addresses. Whether that matters is for a proof
+	// to say, because the other systems may be down. Only update uses it.
 	someDown map[string]guestwatch.SomeDownError
 	// lost are the devices that this node reports. Any goroutine may read it. It is nil before the first try.
 	lost atomic.Pointer[[]selfcheck.Device]

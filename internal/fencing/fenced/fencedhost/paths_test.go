@@ -25,7 +25,8 @@ func TestPathWatch(t *testing.T) {
 	}{
 		{nil, false, false}, {closed, true, false}, {closed, false, false}, {nil, true, false},
 		{closed, true, false}, {closed, false, false}, {closed, false, true}, {nil, true, false},
-		{second, true, false}, {second, false, false}, {second, false, false}, {first, true, false}, {nil, true, false},
+		{second, true, false}, {second, false, false}, {second, false, false},
+		{first, true, false}, {nil, true, false},
 	} {
 		now := time.Unix(1, 0).Add(time.Duration(i) * reachAgain)
 		changed := w.update(now, now, step.faults)
