@@ -127,14 +127,15 @@ func (lg *logons) inherit() {
 	}
 }
 
-// isPaid reports whether somebody else has switched the node on, or will.
+// isPaid reports whether somebody else has switched the node on, will do that, or wants it off.
 func (lg *logons) isPaid(o *owedLogon) bool {
 	if o.forQuorum {
 		return lg.engine.quorate() || lg.engine.has(o.node)
 	}
 	r := lg.findRecord(o.node)
 	wasShutDown := r != nil && r.Departure == departureLeft && lg.state.victim(o.node) == nil
-	return wasShutDown || lg.engine.joinedRing[o.node] > o.ring
+	wasRemoved := lg.configuredNode(o.node).ID == 0
+	return wasShutDown || wasRemoved || lg.engine.joinedRing[o.node] > o.ring
 }
 
 // settle tells the group that a debt has ended, and reports whether the state has it no longer.

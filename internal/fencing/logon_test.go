@@ -70,6 +70,17 @@ func TestLogon_OutlivesTheLastDaemon(t *testing.T) {
 	r.want("1: on 2")
 }
 
+func TestLogon_NotForANodeThatWasRemoved(t *testing.T) {
+	t.Parallel()
+	r := owingRig(t)
+	r.tell(1, LogonEnded{Node: 5})
+	r.cfg.Nodes = r.cfg.Nodes[:4]
+	r.tellAll(Reconfigured{r.cfg})
+	r.wait(time.Hour)
+	r.want()
+	r.wantOwed(5, false)
+}
+
 func TestLogon_NotForANodeThatIsBack(t *testing.T) {
 	t.Parallel()
 	r := owingRig(t)

@@ -92,7 +92,7 @@ func (f *flagCheck) decide(now time.Time) *Outcome {
 		f.add(f.peerAt, smapi.ImageActivate, f.mine)
 	case mine == guestOn && !f.lowered:
 		f.lowered = true
-		f.ledger.Note(noteLowering, f.mine, requestLife)
+		f.ledger.Note(noteLowering, f.mine, orderLife)
 		f.add(member, smapi.ImageDeactivate, f.mine)
 	default:
 		f.dueAt = now.Add(contestPause / 4)

@@ -366,7 +366,7 @@ func (r *race) raise() {
 }
 
 func (r *race) lower() {
-	r.note(noteLowering, requestLife)
+	r.note(noteLowering, orderLife)
 	r.add(r.victimAt, smapi.ImageDeactivate, r.mine)
 }
 
