@@ -157,9 +157,9 @@ func TestFlags_ReplaceTheTurns(t *testing.T) {
 		t.Errorf("the agent is told %+v", r.lastFence.Contest)
 	}
 	r.tell(2, OrderDue{Run: r.runs["2: fence 1"], Reached: true})
+	r.wait(mergeTime)
 	r.want("2: look 1")
 	r.tell(2, OrderDue{Run: r.runs["2: fence 1"], Reached: true, Won: true})
-	r.wait(mergeTime)
 	r.want("2: cancel look 1", "2: permit")
 }
 
@@ -173,6 +173,21 @@ func TestFlags_AreTestedAfterUse(t *testing.T) {
 	r.resume()
 	r.wantWay(api.RaceLacksFlags)
 	r.passFlagTests()
+}
+
+// TestFlags_TestWaitsForTheOtherNode: until that knows, it would take the raised flag for the sign of a race.
+func TestFlags_TestWaitsForTheOtherNode(t *testing.T) {
+	t.Parallel()
+	r := flagRig(t)
+	r.core(1).flagUsed = true
+	for r.stall(Tick{}); len(r.queue) > 0; r.deliver() {
+		if r.core(1).FlagTestIsDue() != 0 {
+			t.Fatalf("the test is due while %d messages are waiting", len(r.queue))
+		}
+	}
+	if r.core(1).FlagTestIsDue() != 2 {
+		t.Error("the test is not due")
+	}
 }
 
 // TestRace_TurnsBeginAfterMaintenance: the mode must not run out in the turn of the side that is to lose.
