@@ -24,6 +24,25 @@ import (
 // WatchdogPath is the first watchdog of the machine.
 const WatchdogPath = "/dev/watchdog"
 
+// RestartActionPath says what Linux on IBM Z does after a restart interrupt, with which z/VM answers an expired
+// watchdog.
+const RestartActionPath = "/sys/firmware/shutdown_actions/on_restart"
+
+// BootAfterReset makes the watchdog of a z/VM guest reboot it. The kernel's default, "stop", halts the guest until a
+// person comes. Any other action is the administrator's, and stays. Other machines have no such setting.
+func BootAfterReset(files platform.FS) (changed bool, err error) {
+	action, err := files.ReadFile(RestartActionPath)
+	if errors.Is(err, os.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil || strings.TrimSpace(string(action)) != "stop" {
+		return false, err
+	}
+	// files.WriteFile would replace the file, which sysfs does not allow.
+	err = os.WriteFile(files.Path(RestartActionPath), []byte("reipl\n"), 0o644)
+	return err == nil, err
+}
+
 // Watchdog is an open watchdog. From Open on the machine goes down unless it is
 // fed. Not safe for concurrent use.
 type Watchdog struct {

@@ -4,6 +4,7 @@ package host
 
 import (
 	"os"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -43,5 +44,25 @@ func TestOpenWatchdog_WrongFile(t *testing.T) {
 	_, err := OpenWatchdog(disk, time.Second)
 	if text, _ := os.ReadFile(disk); err == nil || string(text) != "data" {
 		t.Errorf("%v; the file has %q", err, text)
+	}
+}
+
+func TestBootAfterReset(t *testing.T) {
+	t.Parallel()
+	files := NewFS(t.TempDir())
+	if changed, err := BootAfterReset(files); changed || err != nil {
+		t.Errorf("on a machine without the setting: %v, %v", changed, err)
+	}
+	if err := files.MkdirAll(filepath.Dir(RestartActionPath), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for before, want := range map[string]string{"stop\n": "reipl\n", "dump_reipl\n": "dump_reipl\n"} {
+		if err := files.WriteFile(RestartActionPath, []byte(before), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		changed, err := BootAfterReset(files)
+		if got, _ := files.ReadFile(RestartActionPath); string(got) != want || changed != (before != want) || err != nil {
+			t.Errorf("%q has become %q: %v, %v", before, got, changed, err)
+		}
 	}
 }
