@@ -30,6 +30,9 @@ type DiskStatus struct {
 	Visible []int `json:"visible"`
 	// Unfenceable are the ids of the members that fence_qdisk could not fence now, mostly for lack of a watchdog.
 	Unfenceable []int `json:"unfenceable,omitempty"`
+	// NotExempt are the ids of the members that their watchdogs would reset if they lost both the disk and quorum.
+	// Maintenance mode empties the list, except for a node that cannot write to the disk or runs an older release.
+	NotExempt []int `json:"not_exempt,omitempty"`
 	// Unwatched are the ids of the members that do not report whether clients can reach them. They run release 0.3.0,
 	// or know no network interface for their clients.
 	Unwatched []int `json:"unwatched,omitempty"`

@@ -8,8 +8,10 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// longestStoragePause is the highest max_pause in seconds. Our choice: a HyperSwap, in which IBM Z
-// switches to mirrored disks, takes up to one minute.
+// hyperSwapTime is how long all disks may stop answering while IBM Z switches to their mirrors.
+const hyperSwapTime = time.Minute
+
+// longestStoragePause is the highest max_pause in seconds. Our choice: ten times hyperSwapTime.
 const longestStoragePause = 600
 
 // Storage holds the settings of <storage> in cluster.conf.
@@ -29,6 +31,19 @@ func (c *Config) PauseTolerance() time.Duration {
 		return c.Totem.Token
 	}
 	return max(c.Totem.Token, c.Storage.MaxPause+catchUpTime)
+}
+
+// QuorumDiskPause is how long the quorum disk may stop answering without consequences, or 0 if there is none. Unless
+// max_pause says otherwise, it outlasts a HyperSwap. But a file that sets a limit of RHEL 6 on the disk's silence keeps
+// its meaning.
+func (c *Config) QuorumDiskPause() time.Duration {
+	switch q := c.Quorumd; {
+	case q == nil:
+		return 0
+	case c.Storage.MaxPause > 0, q.IOTimeout, q.Paranoid, q.MaxErrorCycles > 0:
+		return c.Storage.MaxPause
+	}
+	return hyperSwapTime
 }
 
 func decodeStorage(root *xmldoc.Element) Storage {

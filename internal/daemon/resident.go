@@ -37,8 +37,8 @@ func (d *Daemon) LockMemory() {
 }
 
 // StayResident locks the program in memory as soon as cluster.conf says that the disks may stop answering for a
-// while (Storage.MaxPause). No code then has to come from a paused root disk. The other daemons and the commands are
-// the same binary, and share those pages. Call it in the daemon's event loop.
+// while, as a quorum disk may by default. No code then has to come from a paused root disk. The other daemons and the
+// commands are the same binary, and share those pages. Call it in the daemon's event loop.
 func (d *Daemon) StayResident() {
 	var once sync.Once
 	lock := func() {
@@ -48,7 +48,7 @@ func (d *Daemon) StayResident() {
 		}
 	}
 	lockIfNeeded := func(c *config.Config) {
-		if c.Storage.MaxPause > 0 {
+		if c.Storage.MaxPause > 0 || c.QuorumDiskPause() > 0 {
 			once.Do(func() { go lock() }) // It reads the whole program from the disk, which must not block the loop.
 		}
 	}

@@ -86,6 +86,8 @@ type Core struct {
 	faults     faults
 	watchdog   watchdogState
 	pause      pauseState
+	// maintenanceEnd is when maintenance mode ends, as far as this node knows.
+	maintenanceEnd time.Duration
 
 	// ringAt is when this node learned of its membership.
 	ringAt    time.Duration
@@ -153,7 +155,9 @@ func (c *Core) Step(now Time, ev Event) []Action {
 	case Members:
 		c.ring, c.members, c.haveRing, c.ringAt = ev.Ring, ev.Nodes, true, now.Mono
 		c.computeHold() // It delays the vote until the votes of nodes that fell silent have run out.
+		c.checkLeaseMembers()
 		c.vote(newRing)
+		c.dropOffProofs()
 		c.resetObservers() // The members must offer again to confirm the feedings of this node's watchdog.
 		c.dropBorrowed()   // A guarantee that was learned through another member ends with the ring.
 		c.announceWatchdog(SignalAsk)
@@ -173,6 +177,10 @@ func (c *Core) Step(now Time, ev Event) []Action {
 		}
 	case PeerHung, RollCall, Answered, Quorum, Weight, Network:
 		c.handleElectionEvent(ev)
+	case Eviction:
+		c.handleEviction(ev)
+	case Maintenance:
+		c.handleMaintenance(ev)
 	case Echo:
 		c.handleEcho(ev)
 	case Counted:
@@ -218,6 +226,8 @@ func (c *Core) handleFenceEvent(ev Event) {
 		c.handleFenceWrote(ev)
 	case QuorumReply:
 		c.handleQuorumReply(ev)
+	case ProvenOff:
+		c.handleProvenOff(ev)
 	}
 }
 
@@ -346,14 +356,26 @@ func (c *Core) checkOwnBlock(s Status) bool {
 		return false
 	}
 	if s.State == StateEvicted {
-		c.logf(Emergency, "Evicted by node %d - REBOOTING", s.Updater)
-		c.reboot(fmt.Sprintf("evicted by node %d", s.Updater))
+		c.obeyEviction(int(s.Updater))
 		return true
 	}
 	// The original stopped itself with SIGSTOP, and was evicted for it.
 	c.logf(Emergency, "Unhandled state: %d", s.State)
 	c.end(exitFailed, fmt.Sprintf("node %d wrote state %d into this node's block", s.Updater, s.State))
 	return true
+}
+
+// handleEviction takes an eviction that has come through the ring. A node without its disk reads no notice. It would
+// only lose its engine, which systemd starts again, and so it would return to the cluster as sick as it was.
+func (c *Core) handleEviction(ev Eviction) {
+	if ev.Node == c.cfg.Node && ev.Incarnation == c.cfg.Incarnation {
+		c.obeyEviction(ev.By)
+	}
+}
+
+func (c *Core) obeyEviction(by int) {
+	c.logf(Emergency, "Evicted by node %d - REBOOTING", by)
+	c.reboot(fmt.Sprintf("evicted by node %d", by))
 }
 
 // The exit statuses of the daemon (qdiskd(8)).
@@ -457,7 +479,7 @@ func (c *Core) finishCycle() {
 	c.publish()
 	took := c.now.Mono - c.cycle.startedAt
 	tooSlow := c.phase == phaseRun && took > c.cfg.silenceLimit()
-	if c.cfg.Paranoid && tooSlow {
+	if c.cfg.Paranoid && tooSlow && !c.inMaintenance() {
 		c.logf(Emergency, "Failed to complete a cycle within %s (%s) - REBOOTING",
 			plural(c.cfg.silenceLimit()), micros(took))
 		c.reboot("a cycle took too long")
@@ -485,7 +507,7 @@ func (c *Core) finishCycle() {
 // hasTooManyErrors reports whether the daemon gives up because of max_error_cycles. The cycles of the longest
 // pause are allowed in addition. With IOTimeout, checkDiskTimeout reboots the node instead.
 func (c *Core) hasTooManyErrors() bool {
-	if c.cfg.MaxErrorCycles <= 0 || c.cfg.IOTimeout {
+	if c.cfg.MaxErrorCycles <= 0 || c.cfg.IOTimeout || c.inMaintenance() {
 		return false
 	}
 	if c.cfg.Watchdog != 0 {
@@ -511,7 +533,7 @@ func (c *Core) publish() {
 		if p.block.State == StateInitializing && p.heartbeatChanges > 0 {
 			r.Initializing = r.Initializing.With(id)
 		}
-		if p.state >= StateRunning {
+		if p.state >= StateRunning && !p.paused { // One without its disk could not take over, so status must know.
 			r.Visible = r.Visible.With(id)
 		}
 	}

@@ -100,7 +100,7 @@ func (c *Core) checkDiskTimeout() {
 		c.logf(Critical, "The quorum disk has been silent for %s; withdrawing its votes", seconds(silent))
 		c.poll(withoutVotes)
 	}
-	beyondAnyPause := c.phase == phaseRun && silent >= c.cfg.silenceLimit()
+	beyondAnyPause := c.phase == phaseRun && silent >= c.cfg.silenceLimit() && !c.inMaintenance()
 	awaitsSuccessor := c.phase == phaseRun && c.stopping // A master that was asked to stop waits for the next one.
 	switch {
 	case beyondAnyPause && c.cfg.IOTimeout:
@@ -166,8 +166,8 @@ func (c *Core) reportHungCall(call Call, d time.Duration) {
 	// For a repetition, again is a text that says how long the fault has lasted.
 	if again, due := c.faults.note(c.now.Mono, faultOfCall, "a call hangs"); due {
 		c.logf(Warning, "qdiskd: %s (system call) has hung for %d seconds%s", call, int(d/time.Second), again)
-		// The countdown is left out if some node reaches the disk over a link between sites.
-		if !c.cfg.Remote {
+		// No member is evicted in maintenance mode, or if some node reaches the disk over a link between sites.
+		if !c.cfg.Remote && !c.inMaintenance() {
 			c.logf(Warning, "In %d more seconds, we will be evicted", int((c.cfg.silenceLimit()-d)/time.Second))
 		}
 	}

@@ -75,7 +75,7 @@ func (c *Core) checkScore() bool {
 // node is fit to take over. If the heuristics fail everywhere, the fault is not that of a node.
 func (c *Core) rebootIfUnfit() bool {
 	c.election.unfitCycles++
-	if !c.anyPeerIsRunning() {
+	if !c.anyPeerIsRunning() || c.inMaintenance() {
 		c.election.unfitCycles = 0
 	}
 	if !c.cfg.Reboot || !c.election.downgraded {

@@ -28,6 +28,8 @@ type evidence struct {
 	heartbeat uint64
 	// aliveAt is when this node last saw a sign of life, or could have missed one.
 	aliveAt time.Duration
+	// exemptUntil is until when the node may feed its watchdog without a sign of life (maintenance.go).
+	exemptUntil time.Duration
 	// needsAck is true if the node said, when both were last in one ring, that it waits for this node's SignalAck.
 	needsAck bool
 	// rebooted is true if a later boot has replaced the block.
@@ -44,6 +46,9 @@ func (e *evidence) observe(now time.Duration, b *FenceBlock) {
 	changed := found && *b != e.block
 	if found != e.onDisk || changed {
 		e.aliveAt = now
+	}
+	if changed {
+		e.noteExemption(now, b)
 	}
 	e.onDisk = found
 	if found {

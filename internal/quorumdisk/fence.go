@@ -43,6 +43,7 @@ var (
 	errNoNotice    = errors.New("this node cannot write and read its block on the quorum disk")
 	errNoBlock     = errors.New("its block is not on the quorum disk")
 	errNoRenewals  = errors.New("its block on the quorum disk names no watchdog; its release is incompatible")
+	errExempt      = errors.New("it has last written its block in maintenance mode, in which no watchdog resets it")
 	errMember      = errors.New("it is still a member of the cluster")
 	errUnsteady    = errors.New("this node did not keep its quorum, its ring and the quorum disk for long enough")
 	errCutOff      = errors.New("it is running, and clients cannot reach this node: repair this node's network")
@@ -133,6 +134,8 @@ func (c *Core) CheckFence(id int) error {
 		err = errNoBlock
 	case d.blocks[id-1].Watchdog == 0:
 		return errNoRenewals
+	case c.now.Mono < c.victims[id].evidence.exemptUntil && !c.inMaintenance():
+		err = errExempt
 	default:
 		return nil
 	}
@@ -188,8 +191,9 @@ func (c *Core) endFencing(id int, err error) {
 // begun a proof that feeds its watchdog.
 func (c *Core) provenAt(id int, j *fenceJob) time.Duration {
 	e := &c.victims[id].evidence
-	// During a lease, which covers a pause of the storage, the victim can feed its watchdog without the disk.
-	since := max(e.aliveAt, c.peers[id].leasedUntil)
+	// During a lease, which covers a pause of the storage, the victim can feed its watchdog without the disk. So it
+	// can while it is exempt.
+	since := max(e.aliveAt, c.peers[id].leasedUntil, e.exemptUntil)
 	// needsAck says that the victim waits for this node's answer before it feeds its watchdog by a proof of quorum.
 	// With that and needsAllNodes, this node hears of each such feeding. Otherwise the victim may have fed its
 	// watchdog unnoticed until the present ring began.
@@ -223,6 +227,8 @@ func (c *Core) missingProof(id int, j *fenceJob) error {
 		return errNoBlock
 	case c.members.Has(id):
 		return errMember
+	case c.now.Mono < c.victims[id].evidence.exemptUntil:
+		return errExempt
 	case d.readAt < c.provenAt(id, j): // Only a read after the wait shows that there was no renewal during it.
 		return errUnsteady
 	}

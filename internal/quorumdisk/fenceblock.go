@@ -19,7 +19,7 @@ import (
 //
 //	offset size field
 //	0      4    magic
-//	4      4    1 if released
+//	4      4    1 if released, plus twice the seconds of the exemption
 //	8      8    run
 //	16     8    sequence
 //	24     16*8 notices
@@ -29,6 +29,8 @@ import (
 //	176    4    1 if the watchdog is kept open
 //	180    4+8  ring: node and sequence
 //	192    16*8 absent
+//
+// Releases before 0.5 know no exemption. They take any value at offset 4 for a release, and so do not fence that node.
 const (
 	fenceMagic = 0x48424645 // "HBFE"
 	fenceSize  = 192 + 8*MaxNodes
@@ -43,6 +45,9 @@ type FenceBlock struct {
 	Sequence uint64
 	// Released is true if that daemon may have disarmed its watchdog.
 	Released bool
+	// Exempt is for how many seconds after this write the daemon may feed its watchdog without any proof, because of
+	// maintenance mode. It is less than 1<<31.
+	Exempt uint32
 	// Notices has at index N-1 the run of node N that must go down, or 0.
 	Notices [MaxNodes]uint64
 	// Boot is the boot in which the daemon runs, or 0 if that is unknown. FormerBoot is a boot that had ended before
@@ -66,6 +71,8 @@ func (f FenceBlock) bootBefore(boot uint64) uint64 {
 	return f.Boot
 }
 
+func (f FenceBlock) exemption() time.Duration { return time.Duration(f.Exempt) * time.Second }
+
 // FenceBlocks are the fence blocks of all nodes; node N is at index N-1.
 type FenceBlocks [MaxNodes]FenceBlock
 
@@ -85,9 +92,11 @@ func WriteFenceBlock(d Disk, node int, f FenceBlock) error {
 	b := make([]byte, sector)
 	p := b[envelopeSize:]
 	binary.BigEndian.PutUint32(p, fenceMagic)
+	release := f.Exempt << 1
 	if f.Released {
-		binary.BigEndian.PutUint32(p[4:], 1)
+		release |= 1
 	}
+	binary.BigEndian.PutUint32(p[4:], release)
 	binary.BigEndian.PutUint64(p[8:], f.Run)
 	binary.BigEndian.PutUint64(p[16:], f.Sequence)
 	for i, run := range f.Notices {
@@ -127,7 +136,8 @@ func decodeFenceBlock(b []byte) (f FenceBlock) {
 	if err != nil || binary.BigEndian.Uint32(p) != fenceMagic {
 		return f
 	}
-	f.Released = binary.BigEndian.Uint32(p[4:]) != 0
+	release := binary.BigEndian.Uint32(p[4:])
+	f.Released, f.Exempt = release&1 != 0, release>>1
 	f.Run, f.Sequence = binary.BigEndian.Uint64(p[8:]), binary.BigEndian.Uint64(p[16:])
 	for i := range f.Notices {
 		f.Notices[i] = binary.BigEndian.Uint64(p[24+8*i:])

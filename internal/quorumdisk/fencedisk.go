@@ -48,6 +48,8 @@ type fenceDisk struct {
 	// urgent is true if that write was too old to let the last heartbeat feed the watchdog, as on a slow disk. The
 	// next renewal is then read back at once, and feeds the watchdog.
 	urgent bool
+	// exemptUntil is the end of the exemption that every fencer will find on the disk (maintenance.go).
+	exemptUntil time.Duration
 }
 
 // scheduleWrite notes that want differs from what is on the disk, and has it written as soon as possible.
@@ -67,7 +69,8 @@ func (c *Core) renewFenceBlock() {
 	readBack := d.verified && d.renewed == d.want.Sequence
 	if readBack && c.phase != phaseLeaving {
 		d.writeDue, d.urgent = true, !c.heartbeatFeeds()
-		d.readDue = d.readDue || d.urgent
+		awaitsExemption := c.inMaintenance() && !c.isExempt()
+		d.readDue = d.readDue || d.urgent || awaitsExemption
 	}
 }
 
@@ -81,6 +84,7 @@ func (c *Core) callFenceDisk() {
 		d.want.Watchdog, d.want.KeptOpen = c.cfg.Watchdog, c.cfg.WatchdogKeptOpen
 		d.want.Sequence++
 		c.listAbsent(&d.want)
+		c.claimExemption()
 		d.busy, d.writeDue, d.writing, d.writingAt = true, false, d.want, c.now.Mono
 		c.emit(WriteFence{d.want})
 	case d.readDue:
@@ -129,6 +133,7 @@ func (c *Core) handleFenceRead(ev FenceRead) {
 	intact := own.Run != 0 && own == d.writing
 	if intact {
 		d.renewed, d.renewedAt = own.Sequence, d.writingAt
+		d.exemptUntil = d.writingAt + own.exemption()
 	}
 	// The last heartbeat may have been unable to feed the watchdog for lack of this read. It does so now, if both the
 	// renewal and the heartbeat are recent enough.

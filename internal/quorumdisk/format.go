@@ -304,7 +304,7 @@ type Status struct {
 type Lease struct {
 	// Seconds is for how long after this heartbeat.
 	Seconds uint16
-	// Members is the membership in which it may.
+	// Members are the nodes that must be in its ring meanwhile. All others wait for the lease.
 	Members Mask
 }
 

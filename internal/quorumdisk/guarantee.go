@@ -2,6 +2,7 @@ package quorumdisk
 
 import (
 	"encoding/binary"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -13,7 +14,7 @@ import (
 // A node gives a guarantee through the ring: "my watchdog is armed, with this timeout". The nodes that may rely on
 // the guarantee are its witnesses. From then on the node keeps three rules:
 //   - A heartbeat feeds the watchdog only if the node has recently renewed (rewritten) its fence block on the disk,
-//     and has then read no notice in which a fencer tells it to reboot.
+//     and has then read no notice in which a fencer tells it to reboot. For other ways to feed it, see watchdog.go.
 //   - It reboots when it reads such a notice.
 //   - It disarms the watchdog only after it has released (taken back) the guarantee. Either all witnesses have
 //     confirmed the release, or the release is on the disk, where every later fencer will read it.
@@ -95,6 +96,8 @@ type guaranteeState struct {
 	given bool
 	// witnesses are the nodes that may rely on that.
 	witnesses Mask
+	// offUntil has, by node, until when a proof counts that the node was off, and so has forgotten the guarantee.
+	offUntil [MaxNodes + 1]time.Duration
 	// releasing is true from the request to stop. The node neither gives a guarantee nor fences from then on.
 	releasing bool
 	// releaseBy is when the daemon stops, released or not. It is 0 unless the daemon waits for its release.
@@ -180,6 +183,31 @@ func (c *Core) release() {
 
 // MustStayArmed reports whether another node may rely on this node's watchdog, which must then stay armed.
 func (c *Core) MustStayArmed() bool { return c.guarantee.given && c.guarantee.witnesses != 0 }
+
+// hasAbsentWitness reports whether a node outside of the ring may rely on this node's watchdog.
+func (c *Core) hasAbsentWitness() bool {
+	p := &c.guarantee
+	return p.given && slices.ContainsFunc((p.witnesses&^c.members).IDs(), func(id int) bool {
+		return c.now.Mono >= p.offUntil[id]
+	})
+}
+
+// handleProvenOff notes that a member is off. Its next boot gets the guarantee only in a ring with this node. The
+// proof counts for a pause that begins before this node has a lease, and no longer, because a hypervisor can be wrong.
+func (c *Core) handleProvenOff(ev ProvenOff) {
+	if hasSlot(ev.Node) && ev.Ring == c.ring.Seq {
+		c.guarantee.offUntil[ev.Node] = c.now.Mono + 2*c.cfg.leaseTime()
+	}
+}
+
+// dropOffProofs runs for each new ring, whose members are not off.
+func (c *Core) dropOffProofs() {
+	for id := range c.guarantee.offUntil {
+		if c.members.Has(id) {
+			c.guarantee.offUntil[id] = 0
+		}
+	}
+}
 
 // handleSignal takes a signal of any node.
 func (c *Core) handleSignal(ev Heard) {

@@ -34,7 +34,7 @@ type handover struct {
 // Successor returns the member to which the master's role is about to move, or 0.
 func (c *Core) Successor() int {
 	fit, master := c.candidates()&c.members, c.election.master
-	if fit != c.members || c.needsDisk() { // The first of the conditions above does not hold.
+	if fit != c.members || c.needDisk(c.members) { // The first of the conditions above does not hold.
 		return 0
 	}
 	best := c.best(fit)

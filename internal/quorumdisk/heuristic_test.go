@@ -296,7 +296,7 @@ func TestReloaded(t *testing.T) {
 		if tc.change != nil {
 			tc.change(&s)
 		}
-		s.NodeVotes, s.Quorum = got.NodeVotes, got.Quorum // TestPause_Setup checks these.
+		s.NodeVotes, s.Quorum, s.MaxPause = got.NodeVotes, got.Quorum, got.MaxPause // TestPause_Setup checks these.
 		if diff := cmp.Diff(s, got); diff != "" {
 			t.Errorf("%s: (-want +got):\n%s", tc.name, diff)
 		}

@@ -11,9 +11,10 @@ import (
 //   - A node whose disk is silent says so through the ring, once a cycle. The others then do not count its missing
 //     heartbeats. A node that has failed says nothing, and is evicted as fast as ever.
 //   - Members that have no quorum without the disk need its votes during the pause. So each of them writes a lease
-//     into its normal heartbeats: "I may keep the votes for this long without another heartbeat". The lease ends with
-//     the membership. Nodes outside of that membership read it, and cast no votes until it has run out. Otherwise two
-//     sides of a split could both count the disk's votes.
+//     into its normal heartbeats: "I may keep the votes for this long without another heartbeat". The lease names the
+//     members that write heartbeats, and ends when one of them leaves the ring. All other nodes read it, and cast no
+//     votes in a ring of their own until it has run out. Otherwise two sides of a split could both count the disk's
+//     votes. A failed member is left out long before corosync drops it, so the lease outlasts that change.
 //
 // The ring is corosync's membership. The master evicts a node that has written no heartbeat for evictionTimeout, by
 // writing a notice into its block. A node renews its vote in each cycle, but normally only within renewWindow of its
@@ -25,8 +26,10 @@ type pauseState struct {
 	announcedAt time.Duration
 	// leaseEnd is when this node's lease runs out, or 0 without one.
 	leaseEnd time.Duration
-	// steadyAt is the earliest time for a new lease.
-	steadyAt time.Duration
+	// named holds the nodes that do not wait for that lease, because a heartbeat may have named them since it began.
+	named Mask
+	// lostAt is when the disk was last unreachable for this node, or 0 if it never was.
+	lostAt time.Duration
 }
 
 // silenceLimit is how long the disk of a node may be silent before that has consequences for the node.
@@ -46,10 +49,8 @@ func (c *Core) nextAnnouncement() time.Duration {
 
 // outlastPause runs after each step. While the disk is silent, it tells the others and renews a leased vote.
 func (c *Core) outlastPause() {
-	if c.io.silentFor(c.now.Mono) >= c.cfg.evictionTimeout() {
-		// After so long a silence, the master may be writing an eviction notice. That could overwrite a heartbeat with
-		// a new lease before the others have read it, so no lease is taken for a while.
-		c.pause.steadyAt = c.now.Mono + 2*c.cfg.evictionTimeout()
+	if c.Unreachable() {
+		c.pause.lostAt = c.now.Mono
 	}
 	at := c.nextAnnouncement()
 	if at == 0 || c.now.Mono < at {
@@ -61,15 +62,20 @@ func (c *Core) outlastPause() {
 		call = CallRead
 	}
 	c.emit(Announce{call})
-	if c.leaseHolds() {
+	if c.leaseHolds() && c.now.Mono >= c.ballot.holdUntil {
 		c.poll(withVotes) // This tells corosync that the disk still votes for this node.
 	}
 }
 
-// needsDisk reports whether the members lack quorum without the disk's votes.
-func (c *Core) needsDisk() bool {
+// lostDiskWithin reports whether the disk was unreachable for this node less than d ago.
+func (c *Core) lostDiskWithin(d time.Duration) bool {
+	return c.pause.lostAt != 0 && c.now.Mono < c.pause.lostAt+d
+}
+
+// needDisk reports whether some nodes lack quorum without the disk's votes.
+func (c *Core) needDisk(nodes Mask) bool {
 	votes := 0
-	for _, id := range c.members.IDs() {
+	for _, id := range nodes.IDs() {
 		if id <= MaxNodes {
 			votes += c.cfg.NodeVotes[id]
 		}
@@ -77,28 +83,54 @@ func (c *Core) needsDisk() bool {
 	return votes < c.cfg.Quorum
 }
 
-// offerLease puts the lease that this node wants into its next heartbeat. A lease counts only once it is on the
-// disk, so a different offer ends the present lease until takeLease starts the new one.
+// writingMembers returns this node, and the members that write heartbeats or have just explained why they do not.
+func (c *Core) writingMembers() Mask {
+	nodes := MaskOf(c.cfg.Node)
+	for id := range c.peers {
+		if p := &c.peers[id]; c.members.Has(id) && p.isCredible() && p.misses < callAfter {
+			nodes = nodes.With(id)
+		}
+	}
+	return nodes
+}
+
+// offerLease puts the lease that this node wants into its next heartbeat. That write may hang, and the disk then has
+// either this offer or the one before. So the present lease goes on only as far as both allow.
 func (c *Core) offerLease() {
 	var lease Lease
 	mayLease := c.cfg.MaxPause > 0 && c.ballot.cast
-	if mayLease && c.needsDisk() {
-		lease = Lease{Seconds: uint16((c.cfg.leaseTime() + time.Second - 1) / time.Second), Members: c.members}
+	if named := c.writingMembers(); mayLease && c.needDisk(named) {
+		lease = Lease{Seconds: uint16(wholeSeconds(c.cfg.leaseTime())), Members: named}
 	}
-	if lease != c.own.Lease {
-		c.own.Lease, c.pause.leaseEnd = lease, 0
+	if lease.Seconds != c.own.Lease.Seconds {
+		c.pause.leaseEnd = 0
+	}
+	c.own.Lease, c.pause.named = lease, c.pause.named|lease.Members
+}
+
+// wholeSeconds rounds a time up to seconds.
+func wholeSeconds(d time.Duration) int64 { return int64((d + time.Second - 1) / time.Second) }
+
+// checkLeaseMembers runs for each new ring. It ends the lease if a node has left that does not wait for it.
+func (c *Core) checkLeaseMembers() {
+	if c.pause.named&^c.members != 0 {
+		c.pause.leaseEnd = 0
 	}
 }
 
 // takeLease starts or extends this node's lease. It is called when a cycle has ended in time and has renewed the
 // vote, so the heartbeat that offers the lease is on the disk, where the others can read it.
 func (c *Core) takeLease() {
-	if c.own.Lease.Members != c.members {
-		return // That heartbeat has offered no lease, or one for an earlier membership.
+	if c.own.Lease.Seconds == 0 || c.own.Lease.Members&^c.members != 0 {
+		return // That heartbeat has offered no lease, or one with a node that has left since.
+	}
+	if c.lostDiskWithin(2 * c.cfg.evictionTimeout()) {
+		return // The master may be writing an eviction notice, which could overwrite the offer before it is read.
 	}
 	// heartbeatFeeds is false if fence_qdisk is in use, and this node has not lately checked that it is not being
 	// fenced.
-	if c.now.Mono >= c.pause.steadyAt && c.heartbeatFeeds() {
+	if c.heartbeatFeeds() {
+		c.pause.named = c.own.Lease.Members
 		c.pause.leaseEnd = min(c.io.lastGoodReadAt, c.io.lastGoodWriteAt) + c.own.Lease.duration()
 	}
 }
@@ -133,8 +165,8 @@ func (c *Core) assumeLeases() {
 }
 
 // noteLease records until when another node may have votes by the lease in its block b. It must run before
-// peer.observe, because it compares b with the previous block. A lease whose membership includes this node is
-// ignored. As soon as this node is in a ring without the other one, that membership has ended, and the lease with it.
+// peer.observe, because it compares b with the previous block. A lease that names this node is ignored, because it
+// ends as soon as the two nodes are in different rings.
 func (c *Core) noteLease(id int, b Status) {
 	p, until := &c.peers[id], time.Duration(0)
 	if b.Lease.Seconds > 0 && !b.Lease.Members.Has(c.cfg.Node) {
@@ -143,7 +175,8 @@ func (c *Core) noteLease(id int, b Status) {
 	switch {
 	case p.everRead && b == p.block: // Only a new heartbeat extends a lease.
 		return
-	case p.everRead && int(b.Updater) != id: // An eviction notice may hide heartbeats.
+	case p.everRead && (int(b.Updater) != id || b.Timestamp < p.lastHeartbeat):
+		// An eviction notice may hide heartbeats, and so may a disk that has come back from a snapshot.
 		p.leasedUntil = max(p.leasedUntil, until)
 	default:
 		p.leasedUntil = until

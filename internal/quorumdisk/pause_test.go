@@ -43,15 +43,18 @@ func withPause(c *Config) {
 	c.MaxPause, c.NodeVotes, c.Quorum = 20*time.Second, [MaxNodes + 1]int{0, 1, 1, 1, 1, 1}, 5
 }
 
-// leaseHolder returns a master that has learned of max_pause while it ran, and has taken a lease of 28 s.
+// leaseHolder returns a master that has learned of max_pause while it ran, and has taken a lease of 28 s. Of
+// the other members, only node 2 writes heartbeats.
 func leaseHolder(t *testing.T) *bed {
 	t.Helper()
 	b := newBed(t, testConfig(1))
 	b.master()
+	b.other(2, StateRunning, nil)
+	b.cycles(3)
 	withPause(&b.cfg)
 	b.tell(Reload{b.cfg})
 	b.cycles(2)
-	if want := (Lease{28, MaskOf(1, 2, 3, 4)}); b.own().Lease != want {
+	if want := (Lease{28, MaskOf(1, 2)}); b.own().Lease != want {
 		t.Fatalf("its lease is %+v, want %+v", b.own().Lease, want)
 	}
 	b.all = nil
@@ -69,6 +72,35 @@ func TestLease_MasterOutlastsAPause(t *testing.T) {
 	}
 }
 
+func newRingOf(ids ...int) func(*bed) {
+	return func(b *bed) { b.tell(Members{cluster.RingID{Seq: b.c.ring.Seq + 4}, MaskOf(ids...)}) }
+}
+
+// TestLease_WhileAnOfferHangs: the disk may have the old offer or the new one, so the nodes of both must stay.
+func TestLease_WhileAnOfferHangs(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		old  Mask
+		ring Mask
+		want bool
+	}{
+		"all stay":                       {MaskOf(2, 3), MaskOf(1, 2, 3), true},
+		"a node of the old offer leaves": {MaskOf(1, 2, 3), MaskOf(1, 2), false},
+		"a node of the new one leaves":   {MaskOf(2, 3), MaskOf(2, 3), false},
+	} {
+		c := voter()
+		withPause(&c.cfg)
+		c.own.Lease = Lease{28, tc.old}
+		c.takeLease()
+		c.offerLease() // It names the nodes 1 and 2.
+		c.members = tc.ring
+		c.checkLeaseMembers()
+		if holds := c.pause.leaseEnd > c.now.Mono; holds != tc.want {
+			t.Errorf("%s: it holds: %v", name, holds)
+		}
+	}
+}
+
 // TestLease_Ends: for how long does a node keep the votes after its disk has failed?
 func TestLease_Ends(t *testing.T) {
 	t.Parallel()
@@ -76,10 +108,13 @@ func TestLease_Ends(t *testing.T) {
 		before func(*bed)
 		want   time.Duration
 	}{
-		"by itself":     {func(*bed) {}, 28 * time.Second},
-		"with its ring": {func(b *bed) { b.tell(Members{cluster.RingID{Seq: 8}, MaskOf(1, 2)}) }, 4 * time.Second},
-		"with the vote": {func(b *bed) { b.c.withdraw(); b.c.vote(newRing) }, 4 * time.Second},
-		"with quorum":   {func(b *bed) { b.c.cfg.Quorum = 4; b.cycles(1) }, 4 * time.Second},
+		"by itself":                 {func(*bed) {}, 28 * time.Second},
+		"when a named node leaves":  {newRingOf(1, 3, 4), 4 * time.Second},
+		"even if it returns":        {func(b *bed) { newRingOf(1)(b); newRingOf(1, 2)(b) }, 4 * time.Second},
+		"not when the others leave": {newRingOf(1, 2), 28 * time.Second},
+		"with a new master":         {func(b *bed) { b.c.ballot.holdMaster = 2; b.c.noteNewMaster() }, 4 * time.Second},
+		"with the vote":             {func(b *bed) { b.c.withdraw(); b.c.vote(newRing) }, 4 * time.Second},
+		"with quorum":               {func(b *bed) { b.c.cfg.Quorum = 2; b.cycles(1) }, 4 * time.Second},
 	} {
 		b := leaseHolder(t)
 		tc.before(b)
@@ -142,7 +177,7 @@ func TestPause_OfTheMaster(t *testing.T) {
 
 func TestPause_Setup(t *testing.T) {
 	t.Parallel()
-	doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><storage max_pause="60"/>
+	doc, err := config.Parse("c", []byte(`<cluster name="c" config_version="1"><storage max_pause="90"/>
 		<quorumd label="q" votes="4"/><clusternodes><clusternode name="a" nodeid="1"/>
 		<clusternode name="b" nodeid="16" votes="2"/><clusternode name="c" nodeid="17"/>
 		<clusternode name="d" nodeid="0"/></clusternodes></cluster>`))
@@ -151,12 +186,20 @@ func TestPause_Setup(t *testing.T) {
 	}
 	conf := config.Decode(doc)
 	s, _, err := Prepare(conf, 1)
-	if err != nil || s.MaxPause != time.Minute || s.Quorum != 5 || s.NodeVotes != [MaxNodes + 1]int{1: 1, 16: 2} {
+	if err != nil || s.MaxPause != 90*time.Second || s.HeuristicPause != s.MaxPause || s.Quorum != 5 ||
+		s.NodeVotes != [MaxNodes + 1]int{1: 1, 16: 2} {
 		t.Errorf("%+v, %v", s, err)
 	}
 	conf.Storage.MaxPause = 0
-	if next, _, _ := s.Reloaded(conf); next.MaxPause != 0 {
+	if next, _, _ := s.Reloaded(conf); next.MaxPause != time.Minute || next.HeuristicPause != 0 {
 		t.Errorf("without max_pause: %+v", next)
+	}
+	for _, limit := range []config.Quorumd{{IOTimeout: true}, {Paranoid: true}, {MaxErrorCycles: 3}} {
+		q := conf.Quorumd
+		q.IOTimeout, q.Paranoid, q.MaxErrorCycles = limit.IOTimeout, limit.Paranoid, limit.MaxErrorCycles
+		if next, _, _ := s.Reloaded(conf); next.MaxPause != 0 {
+			t.Errorf("with a limit of RHEL 6: %+v", next)
+		}
 	}
 }
 
@@ -198,6 +241,12 @@ func TestPause_AnnouncedCall(t *testing.T) {
 
 func TestLease_Offer(t *testing.T) {
 	t.Parallel()
+	lastSlot := func(misses int) func(*Core) {
+		return func(c *Core) {
+			c.members, c.cfg.NodeVotes[16] = MaskOf(2, 16, 17), 4
+			c.peers[16] = peer{block: Status{State: StateRunning}, misses: misses}
+		}
+	}
 	for name, tc := range map[string]struct {
 		change func(*Core)
 		want   uint16
@@ -205,7 +254,8 @@ func TestLease_Offer(t *testing.T) {
 		"it is rounded up":            {func(c *Core) { c.cfg.MaxPause++ }, 29},
 		"without max_pause":           {func(c *Core) { c.cfg.MaxPause = 0 }, 0},
 		"without the vote":            {func(c *Core) { c.ballot.cast = false }, 0},
-		"the last slot brings quorum": {func(c *Core) { c.members, c.cfg.NodeVotes[16] = MaskOf(2, 16, 17), 4 }, 0},
+		"the last slot brings quorum": {lastSlot(0), 0},
+		"unless its node is silent":   {lastSlot(callAfter), 28},
 	} {
 		c := voter()
 		withPause(&c.cfg)
@@ -259,14 +309,15 @@ func TestLease_InABlock(t *testing.T) {
 		block    Status
 		want     time.Duration
 	}{
-		"a heartbeat without a lease": {true, Status{Updater: 4}, 0},
-		"one that has this node":      {true, Status{Updater: 4, Lease: Lease{28, MaskOf(2, 4)}}, 0},
+		"a heartbeat without a lease": {true, Status{Updater: 4, Timestamp: 8}, 0},
+		"one that has this node":      {true, Status{Updater: 4, Timestamp: 8, Lease: Lease{28, MaskOf(2, 4)}}, 0},
 		"a notice without a lease":    {true, Status{Updater: 1}, 130 * time.Second},
 		"a notice with one":           {true, Status{Updater: 1, Lease: Lease{28, MaskOf(4)}}, 148 * time.Second},
+		"an older heartbeat":          {true, Status{Updater: 4, Timestamp: 6}, 130 * time.Second},
 		"an old notice":               {false, Status{Updater: 1}, 0},
 	} {
 		c := voter()
-		c.peers[4] = peer{everRead: tc.everRead, leasedUntil: 130 * time.Second}
+		c.peers[4] = peer{everRead: tc.everRead, lastHeartbeat: 7, leasedUntil: 130 * time.Second}
 		c.noteLease(4, tc.block)
 		if got := c.peers[4].leasedUntil; got != tc.want {
 			t.Errorf("%s: until %v, want %v", name, got, tc.want)

@@ -330,13 +330,14 @@ func (c *Core) evictIfMaster(id int) {
 }
 
 // evict writes a notice into a node's block. The notice keeps the node's lease, which the others must still respect.
-// If AllowKill is set, evict also has the node removed from the ring.
+// If AllowKill is set, evict also tells the node through the ring, and has it removed from there.
 func (c *Core) evict(id int) {
 	c.write(Status{
 		Updater: uint32(c.cfg.Node), Timestamp: uint64(max(c.now.Wall, 0)), Node: uint32(id), State: StateEvicted,
 		Lease: c.peers[id].block.Lease,
 	})
 	if c.cfg.AllowKill && c.members.Has(id) {
+		c.emit(Eviction{By: c.cfg.Node, Node: id, Incarnation: c.peers[id].evictedIncarnation})
 		c.emit(Kill{id})
 	}
 }

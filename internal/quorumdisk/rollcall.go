@@ -74,10 +74,14 @@ func (c *Core) handleAnswered(id int) {
 // whySpared returns the log line that says why a silent node must not be evicted, with %d for its id, or "".
 func (c *Core) whySpared(id int) string {
 	switch p := &c.peers[id]; {
+	case c.inMaintenance():
+		return "Node %d is silent; it is not evicted in maintenance mode"
 	case c.members.Has(id) && !p.answered:
 		return "qdiskd on node %d does not answer; the node is not evicted while it is a member"
 	case c.members.Has(id) && c.cfg.Remote:
 		return "Node %d has lost its path to the remote quorum disk; it is not evicted while it is a member"
+	case c.members.Has(id) && c.lostDiskWithin(c.cfg.MaxPause): // Paths do not come back at the same moment.
+		return "Node %d is still without the quorum disk, which has only just returned here; it is not evicted yet"
 	// A higher standing means a better claim to belong to the working part of the cluster. A node that is new, or was
 	// left behind, must not evict one that was in that part.
 	case p.standing > c.own.Rank.Standing:

@@ -105,3 +105,18 @@ func TestRollCall_SparedNode(t *testing.T) {
 		t.Error("an election ignores it after a new heartbeat")
 	}
 }
+
+// TestEviction_ThroughTheRing: only the daemon that is named reboots, and not the next one of its node.
+func TestEviction_ThroughTheRing(t *testing.T) {
+	t.Parallel()
+	own := testConfig(2).Incarnation
+	for ev, want := range map[Eviction]string{
+		{1, 2, own}: "evicted by node 1", {1, 2, own - 1}: "", {1, 3, own}: "",
+	} {
+		b := follow(t, nil)
+		b.tell(ev)
+		if b.reboot != want {
+			t.Errorf("%+v: it reboots for %q, want %q", ev, b.reboot, want)
+		}
+	}
+}

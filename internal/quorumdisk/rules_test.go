@@ -58,7 +58,7 @@ func TestRules_Vote(t *testing.T) {
 		waits     = answers{beforeWrite: noPoll, afterWrite: noPoll, newRing: noPoll}
 		withdraws = answers{beforeWrite: voteDenied, afterWrite: voteDenied, newRing: voteDenied}
 		denies    = answers{beforeWrite: noPoll, afterWrite: voteDenied, newRing: voteDenied}
-		usesLease = answers{beforeWrite: voteCast, afterWrite: voteCast, newRing: voteDenied}
+		usesLease = answers{beforeWrite: voteCast, afterWrite: voteCast, newRing: voteCast}
 	)
 	for _, tc := range []struct {
 		name   string
@@ -101,6 +101,11 @@ func TestRules_Vote(t *testing.T) {
 		{"the hold is over", heldInNewRing(0), casts},
 		{"the ring can wait for its end", heldInNewRing(5*s - 1), waits},
 		{"it cannot", heldInNewRing(5 * s), withdraws},
+		{"a lease waits for it too", func(c *Core) {
+			heldInNewRing(s)(c)
+			silent(4 * s)(c)
+			c.pause.leaseEnd = 110 * s
+		}, waits},
 		{"it need not", func(c *Core) { heldInNewRing(s)(c); c.score = 0 }, withdraws},
 		{"it has its answer", func(c *Core) { heldInNewRing(s)(c); c.ring.Seq, c.ballot.cast = 4, false }, denies},
 	} {

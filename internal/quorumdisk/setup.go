@@ -30,6 +30,9 @@ type Setup struct {
 	Scheduler  string
 	Priority   int
 	Heuristics []Heuristic
+	// HeuristicPause is added to the limit of a heuristic that may have to wait for a disk. It is 0 unless cluster.conf
+	// sets max_pause, because a heuristic that hangs for the network would count that much later.
+	HeuristicPause time.Duration
 	// WatchdogPath and WatchdogTimeout are as cluster.conf has them. Config.Watchdog starts with that timeout too, but
 	// is then replaced by the one that the device has accepted.
 	WatchdogPath    string
@@ -122,13 +125,13 @@ func Prepare(conf *config.Config, node int) (Setup, []Log, error) {
 func namesDisk(q *config.Quorumd) bool { return q.Device != "" || q.Label != "" }
 
 // setPauseLimits sets what the daemon needs for a pause of the network or of the storage.
-func (c *Config) setPauseLimits(conf *config.Config) {
-	c.RebootDelay = conf.Totem.Token
-	c.MaxPause, c.NodeVotes = conf.Storage.MaxPause, [MaxNodes + 1]int{}
-	c.Quorum = conf.Quorum(conf.NodeVotes() + conf.DeviceVotes())
+func (s *Setup) setPauseLimits(conf *config.Config) {
+	s.RebootDelay, s.HeuristicPause = conf.Totem.Token, conf.Storage.MaxPause
+	s.MaxPause, s.NodeVotes = conf.QuorumDiskPause(), [MaxNodes + 1]int{}
+	s.Quorum = conf.Quorum(conf.NodeVotes() + conf.DeviceVotes())
 	for _, n := range conf.Nodes {
 		if hasSlot(n.ID) {
-			c.NodeVotes[n.ID] = n.Votes
+			s.NodeVotes[n.ID] = n.Votes
 		}
 	}
 }

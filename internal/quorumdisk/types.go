@@ -168,6 +168,19 @@ type (
 		Node int
 		Call Call
 	}
+	// Eviction repeats an eviction notice of the node By through the ring. It is an action too. It names the victim's
+	// daemon, because a broken ring may deliver it after that node has rebooted.
+	Eviction struct {
+		By, Node    int
+		Incarnation uint64
+	}
+	// Maintenance says for how much longer maintenance mode lasts. Left is 0 or less if it is off.
+	Maintenance struct{ Left time.Duration }
+	// ProvenOff says that the fence devices have found a member of the ring with that sequence number off.
+	ProvenOff struct {
+		Node int
+		Ring uint64
+	}
 	// Echo is the answer to Ping: the message has come back through the ring.
 	Echo struct{ Sent time.Duration }
 	// Counted is the answer to Count.
@@ -212,6 +225,9 @@ func (Withdrawn) qdiskEvent()   {}
 func (Reload) qdiskEvent()      {}
 func (Stop) qdiskEvent()        {}
 func (PeerHung) qdiskEvent()    {}
+func (Eviction) qdiskEvent()    {}
+func (Maintenance) qdiskEvent() {}
+func (ProvenOff) qdiskEvent()   {}
 func (Echo) qdiskEvent()        {}
 func (Counted) qdiskEvent()     {}
 func (Fence) qdiskEvent()       {}
@@ -296,6 +312,7 @@ func (SetTimer) qdiskAction()     {}
 func (Poll) qdiskAction()         {}
 func (Register) qdiskAction()     {}
 func (Unregister) qdiskAction()   {}
+func (Eviction) qdiskAction()     {}
 func (Kill) qdiskAction()         {}
 func (Announce) qdiskAction()     {}
 func (Log) qdiskAction()          {}
@@ -361,7 +378,7 @@ type Report struct {
 	State  State
 	// Initializing holds the other nodes that are starting.
 	Initializing Mask
-	// Visible holds this node and the others that run.
+	// Visible holds this node, and the others that run and have not reported a silent disk.
 	Visible Mask
 	// Master is the master's id, or 0 if there is none.
 	Master int

@@ -76,9 +76,9 @@ func (w *withdrawal) isOverdue(now, limit time.Duration) bool {
 
 // computeHold makes this node wait with its vote until the votes of nodes that fell silent outside of its membership
 // must have run out. It is called for a new master and for a new membership. Nodes that fall silent later had no vote,
-// because they did not have this master. This node's own lease ends.
+// because they did not have this master.
 func (c *Core) computeHold() {
-	c.ballot.holdUntil, c.pause.leaseEnd = 0, 0
+	c.ballot.holdUntil = 0
 	for id := range c.peers {
 		p := &c.peers[id]
 		switch {
@@ -92,10 +92,10 @@ func (c *Core) computeHold() {
 	}
 }
 
-// noteNewMaster computes the hold again if there is a new master.
+// noteNewMaster computes the hold again if there is a new master. This node's own lease then ends.
 func (c *Core) noteNewMaster() {
 	if m := c.election.master; m != 0 && m != c.ballot.holdMaster {
-		c.ballot.holdMaster = m
+		c.ballot.holdMaster, c.pause.leaseEnd = m, 0
 		c.computeHold()
 	}
 }
@@ -181,23 +181,24 @@ func (c *Core) vote(m voteMoment) {
 		return
 	}
 	cast, keep := c.voteValue()
-	if held := c.ballot.holdUntil - c.now.Mono; cast && held > 0 {
+	leased := !cast && c.leaseHolds()
+	if held := c.ballot.holdUntil - c.now.Mono; (cast || leased) && held > 0 {
 		if c.ringAwaitsVote() && held < c.cfg.SyncTimeout {
 			// The cluster will wait for the answer until the hold ends, whereas a "no" would cost quorum until then.
 			// handleTimer answers at that time.
 			return
 		}
-		cast = false
+		cast, leased = false, false
 	}
 	switch {
 	case m == newRing: // The cluster waits for an answer, whether that is yes or no.
-		c.poll(cast)
+		c.poll(cast || leased)
 	case cast && m == afterWrite: // The heartbeat is on the disk, so the vote is cast or renewed.
 		c.poll(withVotes)
 		c.takeLease()
 	case cast: // The renewal has to wait for the heartbeat.
 		return
-	case c.leaseHolds(): // The disk gives no reason to vote now, but the lease does.
+	case leased: // The disk gives no reason to vote now, but the lease does.
 		c.poll(withVotes)
 	case keep && c.voteStillValid(): // The last vote stands, without a renewal.
 		return

@@ -7,15 +7,16 @@ import (
 )
 
 // watchdogState is what a node remembers of its watchdog. A lost disk must not reset the nodes that have quorum
-// without it, so three things feed the watchdog:
+// without it, so four things feed the watchdog:
 //
 //   - A heartbeat that reached the disk. With fence_qdisk, see heartbeatFeeds too.
 //   - Without heartbeats, a proof that the nodes have quorum with their own votes. A
 //     message of this node has come back through the ring, and the engine has counted
 //     the votes after that. A silent engine or a broken ring gives no proof.
-//   - Such a message alone, while the node has the disk's votes by a lease (pause.go).
+//   - Such a message alone while the storage pauses, if no node outside of the ring can take this one for reset.
+//   - The daemon's own timer in maintenance mode (maintenance.go).
 //
-// With fence_qdisk, the last two may also need the answers of other nodes (ack.go).
+// With fence_qdisk, a message through the ring may also need the answers of other nodes (ack.go).
 //
 // A proof has these steps: the core emits Ping, gets it back as Echo, emits Count, and gets the result as Counted. A
 // lease is the time for which a node may keep the disk's votes while the storage pauses. fence_qdisk (Config.Fencing)
@@ -75,6 +76,10 @@ func (c *Core) ping() {
 		return
 	}
 	c.watchdog.pingedAt = c.now.Mono
+	if c.isExempt() {
+		c.feed(c.now.Mono)
+		return
+	}
 	c.emit(Ping{c.now.Mono})
 	if left := c.watchdog.fedAt + c.cfg.Watchdog - c.now.Mono; left <= c.cfg.Watchdog/2 && !c.watchdog.warned {
 		c.watchdog.warned = true
@@ -87,13 +92,23 @@ func (c *Core) ping() {
 // proofIsTimely reports whether a proof that began at that time still counts.
 func (c *Core) proofIsTimely(sent time.Duration) bool { return c.now.Mono-sent <= c.cfg.ProofLimit() }
 
-// handleEcho takes this node's Ping, which has come back through the ring. With a lease, that is the whole proof.
+// mayAwaitStorage reports whether this node may outlast a pause without a quorum of nodes. Only a node outside of the
+// ring could fence it meanwhile. That one either waits for this node's lease, or must not rely on its watchdog.
+func (c *Core) mayAwaitStorage() bool {
+	if c.leaseHolds() {
+		return true
+	}
+	mayBePause := c.cfg.MaxPause > 0 && c.io.silentFor(c.now.Mono) < c.cfg.leaseTime()
+	return mayBePause && !c.hasAbsentWitness()
+}
+
+// handleEcho takes this node's Ping, which has come back through the ring. In a pause, that may be the whole proof.
 // Otherwise the engine must still count the votes of the nodes.
 func (c *Core) handleEcho(ev Echo) {
 	switch {
 	case !c.proofIsTimely(ev.Sent):
 		return
-	case c.leaseHolds():
+	case c.mayAwaitStorage():
 		c.feedWhenAcked(ev.Sent)
 	default:
 		c.emit(Count(ev))
@@ -122,7 +137,7 @@ func (c *Core) handleCounted(ev Counted) {
 // feedByRing feeds the watchdog, by a proof through the ring that began at that time.
 func (c *Core) feedByRing(sent time.Duration) {
 	const text = "No heartbeat reaches the quorum disk, but the nodes have quorum without it: feeding the watchdog"
-	if !c.leaseHolds() {
+	if !c.mayAwaitStorage() {
 		// faults.note logs a repeated text less and less often. After a warning of a reset, it is logged in any case.
 		if again, due := c.faults.note(c.now.Mono, faultOfFeeding, text); due || c.watchdog.warned {
 			c.logf(Warning, "%s%s", text, again)

@@ -220,6 +220,25 @@ func (h *host) startDisk() {
 	h.qdiskd = &qdiskdProcess{h: h, engine: e}
 	if h.qdiskd.core, err = h.w.disk.Member(h.id).Start(h.qdiskd, e); err != nil {
 		h.qdiskd.end() // The engine is just ending, so the same applies.
+	} else if !h.w.diskOnly {
+		h.qdiskd.After(time.Second, h.qdiskd.followFenced)
+	}
+}
+
+// followFenced tells qdiskd once a second what the fenced of its host knows of maintenance mode and of off members.
+func (q *qdiskdProcess) followFenced() {
+	q.After(time.Second, q.followFenced)
+	f := q.h.fenced
+	if f == nil || f.dead {
+		return
+	}
+	if domain := f.Core().Info(); domain.Current || !domain.MaintenanceUntil.IsZero() {
+		q.core.SetMaintenance(max(domain.MaintenanceUntil.Sub(q.h.w.now().Add(q.h.clockError)), 0))
+	}
+	for _, n := range f.Core().Nodes() {
+		if n.ProvenOffAt != 0 {
+			q.core.Deliver(quorumdisk.ProvenOff{Node: int(n.ID), Ring: n.Ring})
+		}
 	}
 }
 

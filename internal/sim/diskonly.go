@@ -28,6 +28,9 @@ type DiskOnly struct {
 	Consensus time.Duration
 	// Cables says that in Run the daemons watch the network to their clients, and most faults are pulled cables.
 	Cables bool
+	// Fenced says that in Run the daemons hear what fenced would tell them: of maintenance mode, on which they need
+	// not agree, and of members that are off.
+	Fenced bool
 	// FullTimeout says that the engines never drop a silent node before the token and consensus timeouts are over.
 	FullTimeout bool
 }
@@ -134,6 +137,9 @@ func (x DiskOnly) Run(trace bool) *Result {
 		if x.Quorumdisk.Remote { // The nodes are in several sites.
 			c.atRandom(length, c.disturbRanks)
 		}
+		if x.Fenced {
+			c.atRandom(length, c.reportAsFenced)
+		}
 		fault := c.fault
 		if x.Cables {
 			length, fault = 4*time.Minute, c.cableOrFault
@@ -232,6 +238,50 @@ func (c *DiskCluster) disturbRanks() {
 	case n.Daemon() != nil && n.Host.Executes():
 		n.Daemon().Deliver(quorumdisk.Weight{Weight: draw})
 	}
+}
+
+// LogOff switches the machine off, and lets the other members of its ring know that at once.
+func (c *DiskCluster) LogOff(n DiskNode) {
+	n.Crash()
+	for _, o := range c.Nodes {
+		if ring, members := c.Sim.Ring(o.ID); o.Daemon() != nil && o.Host.Executes() && slices.Contains(members, n.ID) {
+			o.Daemon().Deliver(quorumdisk.ProvenOff{Node: int(n.ID), Ring: ring.Seq})
+		}
+	}
+}
+
+// reportAsFenced logs a node off, or turns maintenance mode on or off for some nodes. Either is often followed by what
+// it is meant to excuse: a node loses both the disk and the others.
+func (c *DiskCluster) reportAsFenced() {
+	w, victim, loggedOff := c.w, c.anyNode(), c.w.chance(25)
+	if loggedOff {
+		c.LogOff(victim)
+		victim.h.bootLater()
+	} else {
+		left := max(w.between(-time.Minute, 2*time.Minute), 0)
+		for _, n := range c.Nodes {
+			if n.Daemon() != nil && n.Host.Executes() && w.chance(80) {
+				w.note("%s is in maintenance mode for %v", n.Name, left)
+				n.Daemon().SetMaintenance(left)
+			}
+		}
+	}
+	if w.chance(60) {
+		return
+	}
+	cut, span := c.anyNode(), w.upTo(4*c.Span)
+	c.Sim.After(w.upTo(4*time.Second), func() {
+		if c.Repaired() {
+			return
+		}
+		w.note("%s loses the others and the disk", cut.Name)
+		c.Sim.Partition([]cluster.NodeID{cut.ID})
+		cut.Port.SetPath(disksim.PathHangs)
+		c.Sim.After(span, func() {
+			c.Sim.Heal()
+			cut.Port.SetPath(disksim.PathGood)
+		})
+	})
 }
 
 // fence lets a node fence one that has left its ring, as fenced does, or sometimes any node, as a person does.

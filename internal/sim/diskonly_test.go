@@ -59,7 +59,7 @@ func TestDiskOnly_Pause(t *testing.T) {
 	t.Parallel()
 	play(t, 10_000, 100, func(seed uint64, trace bool) *Result {
 		c := randomDisk(seed)
-		c.Quorumdisk.MaxPause = time.Duration(5+seed%40) * time.Second
+		c.Quorumdisk.MaxPause, c.Quorumdisk.Remote = time.Duration(5+seed%60)*time.Second, seed%4 == 0
 		return c.Run(trace)
 	})
 }
@@ -81,6 +81,22 @@ func TestDiskOnly_Fence(t *testing.T) {
 		c := randomDisk(seed)
 		c.Quorumdisk.Fencing, c.Quorumdisk.Watchdog = true, time.Duration(8+seed%20)*time.Second
 		c.Quorumdisk.MaxPause = time.Duration(seed%3/2*(5+seed%40)) * time.Second
+		return c.Run(trace)
+	})
+	if counts["fenced"] == 0 {
+		t.Error("no node was fenced, so this test has seen nothing")
+	}
+}
+
+// TestDiskOnly_Fenced: neither maintenance mode nor a member that was off lets two sides have quorum, or a running node
+// count as fenced.
+func TestDiskOnly_Fenced(t *testing.T) {
+	t.Parallel()
+	_, counts := play(t, 5000, 50, func(seed uint64, trace bool) *Result {
+		c := randomDisk(seed)
+		q := &c.Quorumdisk
+		c.Fenced, q.MaxPause = true, time.Minute
+		q.Fencing, q.Watchdog = seed%4 != 0, time.Duration(15+seed%15)*time.Second
 		return c.Run(trace)
 	})
 	if counts["fenced"] == 0 {

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -142,5 +143,122 @@ func TestDiskPause_Split(t *testing.T) {
 		p.Nodes[1].Launch(5 * time.Second)
 		p.keep(35*time.Second, p.Nodes[0])
 		p.until(2*time.Minute, "quorum of the node with the disk", p.aloneWithVotes(p.Nodes[1]))
+	}
+}
+
+// newTyped boots the cluster that "haobox quorum disk add" makes. n1 is the master.
+func newTyped(t *testing.T, seed uint64, nodes int) paused {
+	t.Helper()
+	q := baseDisk()
+	q.MaxPause, q.Watchdog, q.MasterWins, q.Fencing = time.Minute, watchdogTimeout, nodes == 2, true
+	p := paused{DiskOnly{Seed: seed, Nodes: nodes, Quorumdisk: q, FullTimeout: true}.Build(), t}
+	for _, n := range p.Nodes {
+		n.Boot()
+		p.Run(15*time.Second + p.w.upTo(time.Second))
+	}
+	p.Run(15 * time.Second)
+	return p
+}
+
+// keepPower runs for a time in which these nodes must not go down.
+func (p paused) keepPower(d time.Duration, nodes ...DiskNode) {
+	p.t.Helper()
+	p.Run(d)
+	i := slices.IndexFunc(nodes, func(n DiskNode) bool { return !n.h.poweredOn })
+	if i >= 0 || len(p.Result.Violations) > 0 {
+		p.fail("node %d has gone down; broken: %q", i+1, p.Result.Violations)
+	}
+}
+
+// TestDiskPause_AfterALoss: the master keeps its quorum through a pause that begins before the ring has dropped a
+// failed member. Nobody has to prove that one off.
+func TestDiskPause_AfterALoss(t *testing.T) {
+	t.Parallel()
+	for seed := uint64(1); seed <= 6; seed++ {
+		p := newTyped(t, seed, 2+int(seed%2))
+		left := p.Nodes[:len(p.Nodes)-1]
+		p.Nodes[len(left)].Crash()
+		p.Run(3 * time.Second)
+		for _, n := range left {
+			p.cut(n, disksim.PathHangs, time.Minute)
+		}
+		p.until(20*time.Second, "quorum in the new ring", func() bool {
+			_, ring := p.Sim.Ring(1)
+			return len(ring) == len(left) && !slices.ContainsFunc(left, func(n DiskNode) bool { return !p.quorate(n) })
+		})
+		p.keep(90*time.Second, left...)
+	}
+}
+
+// TestDiskPause_AfterAnEviction: the evicted node goes down without reading its notice, and the other one keeps its
+// quorum through a pause that begins at that moment.
+func TestDiskPause_AfterAnEviction(t *testing.T) {
+	t.Parallel()
+	for lost := range 2 {
+		p := newTyped(t, 1, 2)
+		victim, other := p.Nodes[lost], p.Nodes[1-lost]
+		p.cut(victim, disksim.PathHangs, time.Hour)
+		p.until(90*time.Second, "the end of the victim", func() bool { return !victim.h.poweredOn })
+		if !strings.Contains(p.Result.timeline(), "its qdiskd reboots it: evicted by node") {
+			p.fail("%s has not rebooted for its eviction", victim.Name)
+		}
+		p.Run(100 * time.Millisecond) // The heartbeat that follows the notice has the lease.
+		p.cut(other, disksim.PathHangs, time.Minute)
+		p.until(20*time.Second, "quorum without it", p.aloneWithVotes(other))
+		p.keep(90*time.Second, other)
+	}
+}
+
+// TestDiskPause_WithALoss: one event takes a node and pauses the storage. The other node has no lease. It stays up if
+// the lost one is known to be off, and otherwise its watchdog keeps its guarantee.
+func TestDiskPause_WithALoss(t *testing.T) {
+	t.Parallel()
+	for lost := range 2 {
+		p := newTyped(t, 1, 2)
+		other := p.Nodes[1-lost]
+		p.LogOff(p.Nodes[lost])
+		p.cut(other, disksim.PathHangs, time.Minute)
+		p.keepPower(time.Minute, other)
+		p.until(30*time.Second, "quorum after the pause", p.aloneWithVotes(other))
+
+		p = newTyped(t, 1, 2)
+		other = p.Nodes[1-lost]
+		p.Nodes[lost].Crash()
+		p.cut(other, disksim.PathHangs, time.Minute)
+		p.until(watchdogTimeout+time.Second, "the reset", func() bool { return !other.h.poweredOn })
+	}
+}
+
+// TestDiskPause_OldProof: a node that was off and has come back may fence again, so the proof no longer counts.
+func TestDiskPause_OldProof(t *testing.T) {
+	t.Parallel()
+	for _, late := range []bool{false, true} {
+		p := newTyped(t, 1, 2)
+		n1, n2 := p.Nodes[0], p.Nodes[1]
+		oldRing, _ := p.Sim.Ring(n2.ID)
+		p.LogOff(n1)
+		p.Run(20 * time.Second)
+		n1.Boot()
+		p.Run(30 * time.Second)
+		if late {
+			n2.Daemon().Deliver(quorumdisk.ProvenOff{Node: 1, Ring: oldRing.Seq})
+		}
+		p.Sim.Partition([]cluster.NodeID{2})
+		n2.Port.SetPath(disksim.PathHangs)
+		p.until(watchdogTimeout+time.Second, "the reset", func() bool { return !n2.h.poweredOn })
+	}
+}
+
+// TestDiskPause_Long: after a common loss of any length, the paths may come back a minute apart.
+func TestDiskPause_Long(t *testing.T) {
+	t.Parallel()
+	for late := range 2 {
+		p := newTyped(t, 1, 2)
+		p.cut(p.Nodes[1-late], disksim.PathHangs, 5*time.Minute)
+		p.cut(p.Nodes[late], disksim.PathHangs, 5*time.Minute+50*time.Second)
+		p.keep(7*time.Minute, p.Nodes...)
+		if p.Stats.Evictions > 0 || p.Settled() != "" {
+			p.fail("%d evictions; %s", p.Stats.Evictions, p.Settled())
+		}
 	}
 }

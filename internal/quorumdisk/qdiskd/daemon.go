@@ -19,11 +19,13 @@ import (
 
 const (
 	// group is the engine's group for the messages between the daemons: reports of disk calls that hang, pings that
-	// test whether the ring delivers, roll calls and their answers, and the signals of fence_qdisk. A daemon tells
-	// them apart by their lengths, and ignores other lengths.
+	// test whether the ring delivers, roll calls and their answers, evictions, and the signals of fence_qdisk. A
+	// daemon tells them apart by their lengths, and ignores other lengths.
 	group = "haobox:qdiskd"
 	// hungCallSize and pingSize are the lengths of the first two kinds, in bytes.
 	hungCallSize, pingSize = 4, 8
+	// evictionSize is the length of an eviction: the victim's id, and the incarnation of its daemon.
+	evictionSize = 1 + 8
 	// rollCall and rollAnswer are its messages of 1 byte.
 	rollCall, rollAnswer = "?", "!"
 	// registerLimit bounds the attempts to register the device: a change of the
@@ -62,7 +64,7 @@ type Daemon struct {
 func New(w World, s quorumdisk.Setup) *Daemon {
 	d := &Daemon{world: w, setup: s, core: quorumdisk.New(s.Config), killRuns: make([]func(), len(s.Heuristics)),
 		scores: quorumdisk.NewHeuristics(s.Heuristics, s.Interval, s.TKO)}
-	d.scores.MaxPause = s.MaxPause
+	d.scores.MaxPause = s.HeuristicPause
 	return d
 }
 
@@ -125,6 +127,10 @@ func (d *Daemon) handleEngineEvent(ev cluster.Event) {
 			d.Step(quorumdisk.PeerHung{
 				Node: int(ev.From.Node), Call: quorumdisk.Call(binary.BigEndian.Uint32(ev.Payload)),
 			})
+		case len(ev.Payload) == evictionSize:
+			d.Step(quorumdisk.Eviction{
+				By: int(ev.From.Node), Node: int(ev.Payload[0]), Incarnation: binary.BigEndian.Uint64(ev.Payload[1:]),
+			})
 		case len(ev.Payload) == pingSize && ev.From == d.group.Self():
 			d.Step(quorumdisk.Echo{Sent: time.Duration(binary.BigEndian.Uint64(ev.Payload))})
 		}
@@ -166,7 +172,7 @@ func (d *Daemon) Reload(conf *config.Config) {
 		d.Step(quorumdisk.Stop{})
 		return
 	}
-	d.setup, d.scores.MaxPause = next, next.MaxPause
+	d.setup, d.scores.MaxPause = next, next.HeuristicPause
 	d.Step(quorumdisk.Reload{Config: next.Config})
 }
 
@@ -221,6 +227,8 @@ func (d *Daemon) act(action quorumdisk.Action) {
 		d.send(binary.BigEndian.AppendUint32(nil, uint32(a.Call)))
 	case quorumdisk.Ping:
 		d.send(binary.BigEndian.AppendUint64(nil, uint64(a.Sent)))
+	case quorumdisk.Eviction:
+		d.send(binary.BigEndian.AppendUint64([]byte{byte(a.Node)}, a.Incarnation))
 	case quorumdisk.RollCall:
 		d.send([]byte(rollCall))
 	case quorumdisk.Answer:

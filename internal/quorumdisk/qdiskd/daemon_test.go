@@ -324,7 +324,7 @@ func TestClose(t *testing.T) {
 // TestHeuristics_Pause: max_pause adds to their limit, from the start and after a reload.
 func TestHeuristics_Pause(t *testing.T) {
 	t.Parallel()
-	d := newWorld(t, func(s *quorumdisk.Setup) { s.MaxPause = time.Minute }).d
+	d := newWorld(t, func(s *quorumdisk.Setup) { s.HeuristicPause = time.Minute }).d
 	with := d.Scores().LimitOf(0)
 	d.Reload(&config.Config{Quorumd: &config.Quorumd{Label: "q"}})
 	if without := d.Scores().LimitOf(0); with != without+time.Minute {

@@ -36,6 +36,7 @@ func (d *Daemon) Status(conf *config.Config) api.DiskStatus {
 		NextInLine:  core.NextInLine(),
 		Unreachable: core.Unreachable(),
 		Unfenceable: core.Unfenceable(),
+		NotExempt:   core.NotExempt().IDs(),
 
 		// Each member writes to the disk whether clients can reach it. The Unwatched ones do not say. For LinkOnly, no
 		// router answers now, and for Routed, one has answered before. ReachNoRouter is therefore in both lists.

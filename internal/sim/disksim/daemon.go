@@ -40,6 +40,8 @@ type Daemon struct {
 	// looks is true if it looks at Member.Network, and sawRouter once it has found a router there.
 	looks, sawRouter bool
 	watchdog         watchdog
+	// maintenanceEnd is when maintenance mode ends, as the daemon was last told.
+	maintenanceEnd time.Duration
 	// fencing has, for each node that it is asked to fence, the boot that must end.
 	fencing map[int]uint64
 }
@@ -98,6 +100,14 @@ func (d *Daemon) run(do func()) {
 
 // Deliver delivers an event to the daemon, or queues it while the daemon is paused.
 func (d *Daemon) Deliver(ev quorumdisk.Event) { d.run(func() { d.Step(ev) }) }
+
+// SetMaintenance tells the daemon for how much longer maintenance mode lasts.
+func (d *Daemon) SetMaintenance(left time.Duration) {
+	d.run(func() {
+		d.maintenanceEnd = d.m.c.Sim.Now() + left
+		d.Step(quorumdisk.Maintenance{Left: left})
+	})
+}
 
 // resume continues the daemon, as SIGCONT does.
 func (d *Daemon) resume() {
@@ -255,9 +265,10 @@ func (d *Daemon) Do(a quorumdisk.Action) {
 			break
 		}
 		d.Log(quorumdisk.Notice, "kill "+target.Name+": evicted")
-		// The request to leave reaches only a node in the same ring.
+		// The request to leave reaches only a node in the same ring. The real daemon sends it after a round trip
+		// through the ring, so its earlier messages have arrived.
 		if _, ring := c.Sim.Ring(m.ID); slices.Contains(ring, target.ID) {
-			c.Sim.After(time.Millisecond, target.Host.LoseEngine)
+			c.Sim.After(RuleGrace/2, target.Host.LoseEngine)
 		}
 	case quorumdisk.Publish:
 		if a.Report.Master == a.Report.Node && d.master != a.Report.Node {

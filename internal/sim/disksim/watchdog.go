@@ -21,7 +21,7 @@ const watchdogCheckInterval = 250 * time.Millisecond
 // simulation checks two rules:
 //
 //   - The daemon feeds the watchdog only after a heartbeat has reached the disk, if the node has had a quorum of nodes
-//     within Setup.ProofLimit, or under a lease while the storage pauses (see feed).
+//     within Setup.ProofLimit, while the storage may only be pausing, or in maintenance mode (see feed).
 //   - The watchdog does not reset a node whose daemon had time to see a quorum of nodes (see resetIfExpired).
 type watchdog struct {
 	armed bool
@@ -121,14 +121,14 @@ func (m *Member) hasUnattendedWatchdog() bool {
 func (d *Daemon) feed() {
 	m, w, now := d.m, &d.watchdog, d.m.c.Sim.Now()
 	d.recordActualState()
-	// If cluster.conf lets the storage pause for MaxPause, the daemon may go on feeding under a lease. The check
-	// allows that for the pause, and twice the time after which a silent node is evicted.
-	longestLease := m.Setup.MaxPause + 2*m.Setup.Interval*time.Duration(m.Setup.TKO)
-	leased := m.Setup.MaxPause > 0 && now-w.wroteAt <= longestLease
+	// While the storage may pause for MaxPause, the daemon may go on feeding. The check allows that for the
+	// pause, and twice the time after which a silent node is evicted.
+	longestPause := m.Setup.MaxPause + 2*m.Setup.Interval*time.Duration(m.Setup.TKO)
+	paused := m.Setup.MaxPause > 0 && now-w.wroteAt <= longestPause
 	// With fence_qdisk, the renewal of the fence block may come between the heartbeat and the feeding.
 	wroteRecently := m.Setup.Fencing && now-w.wroteAt <= m.Setup.ProofLimit()
 	hadQuorum := now-w.quorateAt <= m.Setup.ProofLimit()
-	justified := now == w.wroteAt || wroteRecently || hadQuorum || leased
+	justified := now == w.wroteAt || wroteRecently || hadQuorum || paused || now < d.maintenanceEnd
 	if w.armed && !justified {
 		m.c.Violate("%s feeds its watchdog without a heartbeat, and %v after the nodes last had quorum",
 			m.Name, now-w.quorateAt)

@@ -189,7 +189,7 @@ type Mode struct {
 	Until time.Time `json:"until,omitzero"`
 }
 
-// TurnOn turns maintenance mode on, and waits for the moves that are under way.
+// TurnOn turns maintenance mode on, and waits for the watchdogs and for the moves that are under way.
 func (h Handlers) TurnOn(ctx context.Context, in TurnOnRequest) (Mode, error) {
 	d := api.Maintenance{Seconds: in.Seconds, By: strings.TrimSuffix(clusterops.Requester(ctx)+": "+in.Reason, ": ")}
 	if err := d.Check(); err != nil {
@@ -203,6 +203,7 @@ func (h Handlers) TurnOn(ctx context.Context, in TurnOnRequest) (Mode, error) {
 	if err != nil {
 		return Mode{}, err
 	}
+	h.awaitWatchdogs(ctx)
 	return Mode{Done: true, Until: until}, withUnsaved(h.operator(ctx, in.Waiting).AwaitMoves(ctx), unsaved...)
 }
 

@@ -171,6 +171,8 @@ func (b *boot) begin(ctx context.Context) error {
 		}
 		b.routesAdded()
 		go s.followWeight(ctx)
+		go s.followMaintenance(ctx)
+		go s.followOffProofs(ctx)
 		askRouters := stack.HasNetwork() && len(setup.Heuristics) == 0
 		go s.followNetwork(ctx, askRouters)
 		s.debug = b.Debug

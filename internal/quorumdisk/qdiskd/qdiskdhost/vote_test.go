@@ -77,8 +77,15 @@ func (e *engineStub) Watch(deliver func(cluster.Event)) (func(), error) {
 }
 
 func (e *engineStub) Join(string, func(cluster.Event)) (cluster.Group, error) {
-	return nil, e.call(context.Background(), "join")
+	return stalledGroup{}, e.call(context.Background(), "join")
 }
+
+// stalledGroup delivers no message.
+type stalledGroup struct{}
+
+func (stalledGroup) Self() cluster.Member { return cluster.Member{} }
+func (stalledGroup) Send([]byte) error    { return nil }
+func (stalledGroup) Leave() error         { return nil }
 
 // TestVoter: a slow engine holds up nothing, and hears the newest vote. Only what it has taken is confirmed, and
 // only a refusal is an error.
