@@ -449,13 +449,23 @@ func (a *activation) failures(step confchange.Step, answers map[cluster.NodeID]A
 // would happen to the next member. A restarted member waits only until it sees the others, which may see it one
 // cycle later, so all members wait once more at the end.
 func (a *activation) restartDisk(ctx context.Context) error {
+	wasUnfenceable := a.old != nil && a.GuaranteeMissing(ctx, a.old, a.before) != ""
 	for _, id := range a.nodes {
 		err := a.do(ctx, confchange.RestartDisk, id)
 		if err != nil {
 			return fmt.Errorf("%w; correct that, then restart haobox-qdiskd on one member at a time", err)
 		}
 	}
-	return a.do(ctx, confchange.AwaitDisk, a.nodes...)
+	if !wasUnfenceable {
+		return a.do(ctx, confchange.AwaitDisk, a.nodes...)
+	}
+	// The change may cure that fault, which takes a few cycles of the disk. If it does not, it has not failed.
+	order := a.order(confchange.AwaitDisk)
+	order.Limit = a.conf.Totem.Token
+	if err := a.failures(order.Step, a.ask(ctx, order, a.nodes...)); err != nil {
+		a.notify(Info, "warning: as before the change, the quorum disk does not work on all members: "+err.Error())
+	}
+	return nil
 }
 
 // reloadCorosync reloads corosync on all members, and waits for those that have written its file.

@@ -400,7 +400,8 @@ func (t *transaction) end(ctx context.Context, result string) {
 // resume finishes a pending change whose leader is gone. The caller has the turn. The running version shows how far
 // the change had come on this node:
 //
-//   - It is older than the change. The change is undone on all members that have not activated it.
+//   - It is older than the change. The change is undone on all members that have not activated it, unless corosync
+//     has loaded it already. Then the remaining steps and the verification follow.
 //   - It is that of the change. The remaining steps and the verification follow.
 //   - It is the next one, with the old content. The rollback is finished.
 //   - It is any other. A later change has replaced this one, so its record is dropped.
@@ -420,7 +421,10 @@ func (op *operation) resume(ctx context.Context) {
 	}
 	old, err := config.Parse("the last configuration", p.Old) // Without the old file, there was no rollback.
 	isRollback := running.Version == p.Version+1 && err == nil && !confchange.SaysMore(old, running.Doc)
-	switch {
+	switch next := t.loadedByCorosync(a); {
+	case running.Version < p.Version && next != nil:
+		op.infof("finishing the change to version %d, which corosync has loaded", p.Version)
+		err = t.catchUpWithCorosync(ctx, a, next)
 	case running.Version < p.Version:
 		// If another member has already activated the file, that member will propose it again.
 		op.infof("version %d from %s was never activated here; discarding it", p.Version, p.Origin.Node)
@@ -439,6 +443,32 @@ func (op *operation) resume(ctx context.Context) {
 	if err != nil {
 		op.notify(Info, err.Error())
 	}
+}
+
+// loadedByCorosync returns the checked file of the pending change if corosync uses it and the daemons do not, or nil.
+// That is so for a moment while a quorum disk or a quorum device is added.
+func (t *transaction) loadedByCorosync(a *activation) *config.Config {
+	reload := slices.Index(t.pending.Steps, confchange.Reload)
+	reloadsFirst := reload >= 0 && reload < slices.Index(t.pending.Steps, confchange.Take)
+	if !reloadsFirst || int(a.before.ConfigVersion) != t.pending.Version {
+		return nil
+	}
+	next, err := t.load(NextPath, "checked configuration")
+	if err != nil || next.Version != t.pending.Version {
+		return nil
+	}
+	return next
+}
+
+// catchUpWithCorosync repeats the reload, which a member may have missed, and does the steps that follow. To discard
+// the change would stop the arbiter, while corosync went on expecting its votes.
+func (t *transaction) catchUpWithCorosync(ctx context.Context, a *activation, next *config.Config) error {
+	if !a.before.Quorate {
+		return nil // The part of the cluster that has quorum does it.
+	}
+	a.conf, a.origin = next, t.pending.Origin
+	a.plan.Steps = t.pending.Steps[slices.Index(t.pending.Steps, confchange.Reload):]
+	return t.conclude(ctx, a, a.lead(ctx))
 }
 
 // discard undoes a change that a lost leader has not brought into force on this node. It has the other members undo
