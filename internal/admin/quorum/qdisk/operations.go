@@ -78,10 +78,17 @@ type Node struct {
 	NextInLine bool `json:"next_in_line"`
 	// WatchdogSeconds is the timeout of its watchdog, or 0 if none is armed.
 	WatchdogSeconds float64 `json:"watchdog_seconds"`
+	// Handover says that the master's role is moving to another member.
+	Handover bool `json:"handover,omitempty"`
 	// Outdated says that a setting waits for a restart of its qdiskd.
 	Outdated bool `json:"outdated,omitempty"`
 	// Fault says why it cannot use the disk, or cannot fence another member through it. It is "" if it can.
 	Fault string `json:"fault,omitempty"`
+}
+
+// awaitsHandover reports whether what is wrong may only be a change of the master, which lasts a few seconds.
+func (s Status) awaitsHandover() bool {
+	return s.Err() != nil && slices.ContainsFunc(s.Nodes, func(n Node) bool { return n.Handover })
 }
 
 // Err returns the first reason why the cluster cannot rely on the disk, or nil.

@@ -49,8 +49,8 @@ func (h Handlers) peers(conf *config.Config) peer.Client {
 }
 
 // GetStatus asks all members for their view of the disk. A node that does not answer gets a Fault, and does not fail
-// the call. It needs no quorum.
-func (h Handlers) GetStatus(ctx context.Context, none rpc.None) (Status, error) {
+// the call. It needs no quorum. It waits for a handover of the master's role, which takes less than the token timeout.
+func (h Handlers) GetStatus(ctx context.Context, _ rpc.None) (s Status, err error) {
 	conf, err := h.activeConfig(ctx)
 	if err != nil {
 		return Status{}, err
@@ -58,16 +58,26 @@ func (h Handlers) GetStatus(ctx context.Context, none rpc.None) (Status, error) 
 	if conf.Quorumd == nil {
 		return Status{}, errNoDisk
 	}
+	for range platform.Poll(ctx, h.Node.Env.Clock, workPoll, conf.Totem.Token) {
+		s = h.askNodes(ctx, conf)
+		if !s.awaitsHandover() {
+			break
+		}
+	}
+	return s, nil
+}
+
+func (h Handlers) askNodes(ctx context.Context, conf *config.Config) Status {
 	q := conf.Quorumd
 	s := Status{Label: q.Label, Site: q.Site, Votes: q.Votes, MasterWins: q.MasterWins, Fencing: q.Fencing}
-	for _, r := range peer.CallMembers(ctx, h.peers(conf), configapply.NodeNames(conf), GetNode, none) {
+	for _, r := range peer.CallMembers(ctx, h.peers(conf), configapply.NodeNames(conf), GetNode, rpc.None{}) {
 		r.Out.Name = r.Node
 		if r.Err != nil {
 			r.Out.Fault = "qdiskd cannot be reached: " + r.Err.Error()
 		}
 		s.Nodes = append(s.Nodes, r.Out)
 	}
-	return s, nil
+	return s
 }
 
 // GetNode returns this node's view of the disk, from qdiskd and corosync. Outdated says that qdiskd has settings that
@@ -88,7 +98,7 @@ func (h Handlers) GetNode(ctx context.Context, _ rpc.None) (Node, error) {
 	local, _ := members.Node(members.Local) // If it is missing, it has no vote.
 	return Node{
 		Device: disk.Device, State: disk.State, Voting: local.DeviceVote, NextInLine: disk.NextInLine,
-		WatchdogSeconds: disk.Watchdog, Outdated: len(disk.Pending) > 0,
+		WatchdogSeconds: disk.Watchdog, Handover: disk.Successor != 0, Outdated: len(disk.Pending) > 0,
 		Fault: cmp.Or(h.Node.DiskMissing(ctx, conf, members), h.Node.GuaranteeMissing(ctx, conf, members)),
 	}, nil
 }
