@@ -125,6 +125,20 @@ func TestLease_Ends(t *testing.T) {
 	}
 }
 
+// TestLease_Held: a lease that has outlasted its ring gives no vote while an absent node may still have one.
+func TestLease_Held(t *testing.T) {
+	t.Parallel()
+	checkRules(t, voter, func(c *Core) pollResult {
+		withPause(&c.cfg)
+		c.now.Mono, c.pause.leaseEnd = c.now.Mono+3*time.Second, time.Hour
+		c.outlastPause()
+		return polls(c)
+	}, []rule[pollResult]{
+		{"nothing holds it", nil, voteCast},
+		{"the hold is not over", func(c *Core) { c.ballot.holdUntil = 104 * time.Second }, noPoll},
+	})
+}
+
 // TestLease_OfAnAbsentNode: there are no votes while node 5 may have them: its lease of 28 s, and a margin of 20 s.
 func TestLease_OfAnAbsentNode(t *testing.T) {
 	t.Parallel()

@@ -31,6 +31,8 @@ type DiskOnly struct {
 	// Fenced says that in Run the daemons hear what fenced would tell them: of maintenance mode, on which they need
 	// not agree, and of members that are off.
 	Fenced bool
+	// Strict holds the nodes that allow no pause of the storage, as those of release 0.4 do by default.
+	Strict quorumdisk.Mask
 	// FullTimeout says that the engines never drop a silent node before the token and consensus timeouts are over.
 	FullTimeout bool
 }
@@ -83,7 +85,10 @@ func (x DiskOnly) build(trace bool) *DiskCluster {
 	w.newDisk(rand.New(rand.NewPCG(x.Seed, diskStream)), longestFault, slowestDiskCall)
 	c := &DiskCluster{Cluster: w.disk, Result: w.res, w: w}
 	for _, h := range w.hosts {
-		setup.Node = int(h.id)
+		setup.Node, setup.MaxPause = int(h.id), x.Quorumdisk.MaxPause
+		if x.Strict.Has(setup.Node) {
+			setup.MaxPause = 0
+		}
 		c.Nodes = append(c.Nodes, DiskNode{w.disk.Add(h.id, h.name, "disk", setup, diskHost{h}), h})
 	}
 	return c
