@@ -78,8 +78,13 @@ type fenceJob struct {
 
 // handleGuarantee takes what another node says of its watchdog.
 func (c *Core) handleGuarantee(id int, s Signal) {
-	if j := c.victims[id].job; j != nil && bootsDiffer(j.guarantee.Boot, s.Boot) {
-		c.endFencing(id, nil) // It has booted since.
+	if v := &c.victims[id]; v.job != nil && bootsDiffer(v.job.guarantee.Boot, s.Boot) {
+		// It has booted since. That boot may be the one to fence, if it began before the request and had quorum.
+		if v.evidence.contested && v.job.boundAt == 0 {
+			c.endFencing(id, errReleased)
+		} else {
+			c.endFencing(id, nil)
+		}
 	}
 	// The guarantee counts only for the nodes that it names, and only if it was given in the present ring.
 	if s.Ring == c.ring && s.Witnesses.Has(c.cfg.Node) {

@@ -67,14 +67,16 @@ func TestDiskOnly_Pause(t *testing.T) {
 // TestDiskOnly_Update is TestDiskOnly for a cluster in which only some nodes allow a pause, as during an update.
 func TestDiskOnly_Update(t *testing.T) {
 	t.Parallel()
-	play(t, 10_000, 50, func(seed uint64, trace bool) *Result {
+	story := func(seed uint64, trace bool) *Result {
 		c := randomDisk(seed)
 		c.Quorumdisk.MaxPause, c.Strict = time.Minute, quorumdisk.Mask(1+seed%6)
 		if seed%5 < 2 {
 			c.Quorumdisk.Fencing, c.Quorumdisk.Watchdog = true, 15*time.Second
 		}
 		return c.Run(trace)
-	})
+	}
+	replay(t, story, 595)
+	play(t, 10_000, 50, story)
 }
 
 // TestDiskOnly_Remote is TestDiskOnly for a remote disk, with ranks that change.
