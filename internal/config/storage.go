@@ -34,8 +34,8 @@ func (c *Config) PauseTolerance() time.Duration {
 }
 
 // QuorumDiskPause is how long the quorum disk may stop answering without consequences, or 0 if there is none. Unless
-// max_pause says otherwise, it outlasts a HyperSwap. But a file that sets a limit of RHEL 6 on the disk's silence keeps
-// its meaning.
+// max_pause says otherwise, it outlasts a HyperSwap. But a file that sets a limit of RHEL 6 on the disk's silence
+// keeps its meaning.
 func (c *Config) QuorumDiskPause() time.Duration {
 	switch q := c.Quorumd; {
 	case q == nil:

@@ -112,9 +112,12 @@ func TestLease_Ends(t *testing.T) {
 		"when a named node leaves":  {newRingOf(1, 3, 4), 4 * time.Second},
 		"even if it returns":        {func(b *bed) { newRingOf(1)(b); newRingOf(1, 2)(b) }, 4 * time.Second},
 		"not when the others leave": {newRingOf(1, 2), 28 * time.Second},
-		"with a new master":         {func(b *bed) { b.c.ballot.holdMaster = 2; b.c.noteNewMaster() }, 4 * time.Second},
-		"with the vote":             {func(b *bed) { b.c.withdraw(); b.c.vote(newRing) }, 4 * time.Second},
-		"with quorum":               {func(b *bed) { b.c.cfg.Quorum = 2; b.cycles(1) }, 4 * time.Second},
+		"with a new master": {func(b *bed) {
+			b.c.ballot.holdMaster = 2
+			b.c.noteNewMaster()
+		}, 4 * time.Second},
+		"with the vote": {func(b *bed) { b.c.withdraw(); b.c.vote(newRing) }, 4 * time.Second},
+		"with quorum":   {func(b *bed) { b.c.cfg.Quorum = 2; b.cycles(1) }, 4 * time.Second},
 	} {
 		b := leaseHolder(t)
 		tc.before(b)

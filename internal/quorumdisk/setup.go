@@ -30,8 +30,8 @@ type Setup struct {
 	Scheduler  string
 	Priority   int
 	Heuristics []Heuristic
-	// HeuristicPause is added to the limit of a heuristic that may have to wait for a disk. It is 0 unless cluster.conf
-	// sets max_pause, because a heuristic that hangs for the network would count that much later.
+	// HeuristicPause is added to the limit of a heuristic that may have to wait for a disk. It is 0 unless
+	// cluster.conf sets max_pause, because a heuristic that hangs for the network would count that much later.
 	HeuristicPause time.Duration
 	// WatchdogPath and WatchdogTimeout are as cluster.conf has them. Config.Watchdog starts with that timeout too, but
 	// is then replaced by the one that the device has accepted.

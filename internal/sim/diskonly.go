@@ -249,7 +249,8 @@ func (c *DiskCluster) disturbRanks() {
 func (c *DiskCluster) LogOff(n DiskNode) {
 	n.Crash()
 	for _, o := range c.Nodes {
-		if ring, members := c.Sim.Ring(o.ID); o.Daemon() != nil && o.Host.Executes() && slices.Contains(members, n.ID) {
+		ring, members := c.Sim.Ring(o.ID)
+		if o.Daemon() != nil && o.Host.Executes() && slices.Contains(members, n.ID) {
 			o.Daemon().Deliver(quorumdisk.ProvenOff{Node: int(n.ID), Ring: ring.Seq})
 		}
 	}

@@ -103,8 +103,8 @@ func TestDiskOnly_Fence(t *testing.T) {
 	}
 }
 
-// TestDiskOnly_Fenced: neither maintenance mode nor a member that was off lets two sides have quorum, or a running node
-// count as fenced.
+// TestDiskOnly_Fenced: neither maintenance mode nor a member that was off lets two sides have quorum, or a running
+// node count as fenced.
 func TestDiskOnly_Fenced(t *testing.T) {
 	t.Parallel()
 	_, counts := play(t, 5000, 50, func(seed uint64, trace bool) *Result {

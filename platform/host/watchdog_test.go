@@ -61,7 +61,8 @@ func TestBootAfterReset(t *testing.T) {
 			t.Fatal(err)
 		}
 		changed, err := BootAfterReset(files)
-		if got, _ := files.ReadFile(RestartActionPath); string(got) != want || changed != (before != want) || err != nil {
+		got, _ := files.ReadFile(RestartActionPath)
+		if string(got) != want || changed != (before != want) || err != nil {
 			t.Errorf("%q has become %q: %v, %v", before, got, changed, err)
 		}
 	}

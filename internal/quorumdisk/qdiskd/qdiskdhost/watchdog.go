@@ -153,7 +153,7 @@ func arm(
 	if changed, err := host.BootAfterReset(d.Env.FS); err != nil {
 		d.Warnf("The watchdog may halt this node instead of rebooting it: %v", err)
 	} else if changed {
-		d.Infof("Set %s to reipl, so that the watchdog reboots this node instead of halting it", host.RestartActionPath)
+		d.Infof("Set %s to reipl, so that the watchdog reboots this node", host.RestartActionPath)
 	}
 	d.Watchdog.Disable() // A kill by systemd would make the reset certain, even if the daemon was only slow.
 	d.Infof("Watchdog %s armed, with a timeout of %v", path, phrase.Duration(setup.Watchdog))
