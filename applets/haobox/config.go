@@ -81,8 +81,18 @@ func (cc configCommands) config() *cli.Command {
 				action(0, 0, cc.configHistory)),
 			sub("undo", "[VERSION]", "roll back the last change, or return to a version",
 				action(0, 1, cc.undoConfig), dataFromFlag(), dryRunFlag(), forceFlag(), yesFlag()),
+			{Name: "reload", ArgsUsage: "DAEMON", Hidden: true, Action: action(1, 1, cc.reloadDaemon)},
 		},
 	}
+}
+
+// reloadDaemon is "systemctl reload" of a daemon's unit. Unlike SIGHUP, it fails if the daemon refuses cluster.conf.
+func (cc configCommands) reloadDaemon(c *cli.Context) error {
+	daemon := api.Daemon(c.Args().First())
+	if !slices.Contains([]api.Daemon{api.Fenced, api.Qdiskd, api.RGManager}, daemon) {
+		return fmt.Errorf("there is no daemon '%s'; specify fenced, qdiskd or rgmanager", daemon)
+	}
+	return cc.daemons().Reload(c.Context, daemon)
 }
 
 // readFile parses the cluster.conf in a file, or for "-" that on standard input.

@@ -235,6 +235,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 	}))
 	d.HandleFunc("POST /v1/log", unixhttp.Take(d.Log.serve))
 	d.HandleFunc("POST /v1/reload", unixhttp.Answer(func(*http.Request) (any, error) {
+		d.Log.Reopen()
 		return nil, unixhttp.Refuse(http.StatusConflict, d.Reload())
 	}))
 	d.HandleFunc("POST /v1/refresh", unixhttp.Answer(d.serveRefresh))
