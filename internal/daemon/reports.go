@@ -75,6 +75,8 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	d.OnReload(func(*config.Config) { r.loop.Post(r.report) })
 	// The connections to corosync are closed in the background, so that a silent corosync cannot delay the end.
 	d.OnStop(func() { cancel(); go r.inspector.links.stats.Close(); go r.inspector.cmap.Close() })
+	d.record("that the cluster is running", d.cfg.ConfigApply.NoteRunning)
+	d.OnStop(func() { d.record("that the cluster has stopped", d.cfg.ConfigApply.NoteStopped) })
 	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -191,4 +193,22 @@ func AskReports(ctx context.Context, env platform.Env, limit time.Duration) []ap
 		return []api.NodeReport{}
 	}
 	return all
+}
+
+// recordLimit bounds the wait for a write to the system disk, which may hang. Our choice.
+const recordLimit = time.Second
+
+// record runs a write without which the daemon can work.
+func (d *Daemon) record(what string, write func() error) {
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		if err := write(); err != nil {
+			d.Log.Warnf("record %s: %v", what, err)
+		}
+	}()
+	select {
+	case <-done:
+	case <-time.After(recordLimit):
+	}
 }

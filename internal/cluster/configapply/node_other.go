@@ -31,3 +31,9 @@ func (*Node) Forecast(context.Context, *config.Config) confchange.Forecast {
 
 // Activate fails: a cluster runs only on Linux.
 func (*Node) Activate(context.Context, ActivateOptions) error { return errors.ErrUnsupported }
+
+// NoteRunning does nothing: a cluster runs only on Linux.
+func (*Node) NoteRunning() error { return nil }
+
+// NoteStopped does nothing: a cluster runs only on Linux.
+func (*Node) NoteStopped() error { return nil }

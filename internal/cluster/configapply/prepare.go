@@ -286,7 +286,7 @@ func (p *preparation) findAgain(ctx context.Context, was *config.Node, conf *con
 func (n *Node) Forget(o Options) {
 	op := n.begin(o)
 	_ = stayout.End(op.Env.FS) // The next preparation does that too.
-	files := []string{config.RunningPath, LastPath, lineage.Path, corosyncconf.GeneratedPath}
+	files := []string{config.RunningPath, LastPath, seenPath, lineage.Path, corosyncconf.GeneratedPath}
 	old, err := op.Env.FS.ReadFile(corosyncconf.Path)
 	if err == nil && corosyncconf.Ours(old) {
 		files = append(files, corosyncconf.Path)
@@ -322,7 +322,7 @@ func (p *preparation) initialConfig(ctx context.Context) (conf *config.Config, f
 	return conf, true, nil
 }
 
-// neverActivated reports whether file is an edit that the running cluster has not activated. last is the configuration
+// neverActivated reports whether file is an edit that the cluster has not activated. last is the configuration
 // that this node used last. The question goes out with last, because an edited port, key or cluster name would not
 // reach the cluster.
 func (p *preparation) neverActivated(ctx context.Context, file, last *config.Config) bool {
@@ -333,9 +333,13 @@ func (p *preparation) neverActivated(ctx context.Context, file, last *config.Con
 	if err != nil {
 		return false
 	}
+	quorate := p.quoratePeers(ctx, last, local)
+	if len(quorate) == 0 {
+		return p.unattended && p.isLeftover(file)
+	}
 	// The cluster has not activated the file if it has quorum with an older version. If the edit has not raised the
 	// version, the cluster shows that by still having the version of last.
-	return slices.ContainsFunc(p.quoratePeers(ctx, last, local), func(peer Packet) bool {
+	return slices.ContainsFunc(quorate, func(peer Packet) bool {
 		return peer.Version < file.Version || peer.Version == last.Version
 	})
 }
