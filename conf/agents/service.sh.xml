@@ -25,6 +25,11 @@
       <shortdesc lang="en">Fence the node if the stop fails</shortdesc>
       <content type="boolean" default="0"/>
     </parameter>
+    <parameter name="stop_timeout" reconfig="1">
+      <longdesc lang="en">Time after which the stop of a script, a file system, a volume or a third-party agent has failed, unless data is still being read or written.</longdesc>
+      <shortdesc lang="en">Time after which a stop that hangs has failed</shortdesc>
+      <content type="string"/>
+    </parameter>
     <parameter name="exclusive" reconfig="1">
       <longdesc lang="en">Run only on a node that runs nothing else.</longdesc>
       <shortdesc lang="en">Run only on a node that runs nothing else</shortdesc>

@@ -41,6 +41,9 @@ type Service struct {
 	// Application says that the service has a resource that only a health check can prove to serve, such as a unit.
 	// Addresses, storage and replicated PostgreSQL are proven by their agents.
 	Application bool `json:"application,omitempty"`
+	// NeedsPersonAfterFailedStop says that the service has an application or storage, but not hardrecovery. If its
+	// stop fails, it does not fail over.
+	NeedsPersonAfterFailedStop bool `json:"needs_person_after_failed_stop,omitempty"`
 	// Differences has a clause for each file, account and package of its application that differs between its nodes,
 	// unless that is accepted.
 	Differences []string `json:"differences,omitempty"`

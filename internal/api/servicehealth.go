@@ -38,6 +38,8 @@ type ServiceHealth struct {
 	Recovering bool `json:"recovering,omitempty"`
 	// Everywhere says that the check fails, and that no node is left to try. The service keeps running where it is.
 	Everywhere bool `json:"everywhere,omitempty"`
+	// CannotStop says that the check fails, and that the service is still on its node because its stop has failed.
+	CannotStop bool `json:"cannot_stop,omitempty"`
 	// ReportOnly says that the check fails, and that the service is not restarted for that because it answers.
 	ReportOnly bool `json:"report_only,omitempty"`
 	// BackingOff says that the check fails, and that the next recovery waits for Service.RetryAt.

@@ -41,10 +41,22 @@ type Status struct {
 	Layout *whatif.Layout `json:"layout,omitempty"`
 	// Services are sorted by name.
 	Services []Service `json:"services,omitempty"`
+	// LeftOut are the services of cluster.conf that this node does not manage, because the file has an error there.
+	LeftOut []LeftOutService `json:"left_out,omitempty"`
+	// OlderMember says that the rgmanagers use the protocol of an older release, because a member still runs that.
+	OlderMember bool `json:"older_member,omitempty"`
 	// LastErrors are those that explain the latest failure of a service, and all of the last few minutes.
 	LastErrors LastErrors `json:"last_errors,omitempty"`
 	// Error says why there are no services.
 	Error string `json:"error,omitempty"`
+}
+
+// LeftOutService is a service or a virtual machine with an error in cluster.conf.
+type LeftOutService struct {
+	// Name is its full name, such as "service:web".
+	Name string `json:"name"`
+	// Error is the first error, with its line and without secrets.
+	Error string `json:"error"`
 }
 
 // Node is a member of the cluster, a node of its configuration, or the quorum disk.

@@ -278,6 +278,8 @@ func (h ServiceHealth) write(b *strings.Builder) {
 	switch {
 	case h.ReportOnly:
 		fmt.Fprintf(b, "It is not restarted, because %s. Check what it depends on.\n", h.ReportOnlyReason())
+	case h.CannotStop:
+		b.WriteString("Its stop has failed, so it stays on its node. Fix the cause of that.\n")
 	case h.Everywhere:
 		b.WriteString("No other node is left to try, so it keeps running. Check what it depends on.\n")
 	}

@@ -9,7 +9,6 @@ package config
 import (
 	"fmt"
 	"net/netip"
-	"slices"
 	"strings"
 	"time"
 	"unicode"
@@ -479,7 +478,6 @@ func (v *validator) domains(c *Config) {
 
 // groups checks the services and virtual machines themselves.
 func (v *validator) groups(c *Config, set *resource.Set) {
-	canFence := len(c.Nodes) >= 2 && slices.ContainsFunc(c.Nodes, func(x Node) bool { return len(x.Methods) > 0 })
 	for _, n := range set.Tree {
 		if len(n.ID()) > resource.RGNameMax {
 			v.err(n.Elem, "name", "the name %s is longer than %d bytes, including its type",
@@ -495,9 +493,6 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 		if word := n.Get(resource.AttrExclusive); s.Exclusive == 0 && resource.IsYes(word) {
 			v.add(severity.Warning, n.Elem, resource.AttrExclusive, "the service is not exclusive with this value",
 				"yes, or a positive integer", word)
-		}
-		if s.HardRecovery && !canFence {
-			v.warn(n.Elem, "hardrecovery", "hardrecovery has no effect without a fence method and a second node")
 		}
 		if n.Resource.Rule.Type == "service" && len(n.Children) == 0 {
 			v.warn(n.Elem, "", "service %s has no resources, so it never fails", n.Resource.Name())
@@ -588,6 +583,7 @@ func (v *validator) timeExpressions(set *resource.Set) {
 	}
 	for _, n := range set.Tree {
 		check(n.Elem, "restart_expire_time")
+		check(n.Elem, resource.AttrStopTimeout)
 		n.All(func(x *resource.Node) {
 			check(x.Elem, "__failure_expire_time")
 			check(x.Elem, "__restart_expire_time")

@@ -111,7 +111,8 @@ func (v *validator) faulty() (out []fault) {
 		if e.Parent == nil {
 			continue // It is outside of <rm>.
 		}
-		if e.Parent.Name == "rm" && v.opt.Rules.Find(e.Name) == nil {
+		// An element with a name counts as a service whose type is misspelt, so that somebody hears of it.
+		if e.Parent.Name == "rm" && v.opt.Rules.Find(e.Name) == nil && !e.Has("name") {
 			continue // e is not a resource type, so the fault is in a failover domain or an event.
 		}
 		if !slices.ContainsFunc(out, func(f fault) bool { return f.elem == e }) {

@@ -39,6 +39,8 @@ func TestServices_OneFaultTakesOutOneService(t *testing.T) {
 			"a z", "service:a"},
 		{"a resource of an unknown type", good +
 			`<service name="b"><nothing name="x"/><script name="b" file="/b"/></service>` + last, "a z", "service:b"},
+		{"a misspelt element", good + `<servce name="b"><script name="b" file="/b"/></servce>` + last,
+			"a z", "servce:b"},
 		{"an unknown attribute is ignored",
 			good + `<service name="b" colour="red"><script name="b" file="/b"/></service>` + last, "a b z", ""},
 		{"an address that is none", good + `<service name="b"><ip address="10.0.0."/></service>` + last,

@@ -21,6 +21,7 @@ const (
 	KindRival          api.ProblemKind = "rival" // A unit or fstab also starts a resource.
 	KindServiceFailed  api.ProblemKind = "service-failed"
 	KindServiceDown    api.ProblemKind = "service-down"
+	KindServiceLeftOut api.ProblemKind = "service-left-out" // cluster.conf has an error in it.
 	KindServiceFailing api.ProblemKind = "service-failing"
 	KindServiceFrozen  api.ProblemKind = "service-frozen"
 	KindServicePartial api.ProblemKind = "service-partial"

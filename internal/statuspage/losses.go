@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
 )
 
@@ -77,6 +78,7 @@ func (p *Page) judgeLosses(f Facts) {
 		row.CannotLose = cannotLose[row.Name]
 	}
 	p.DiskCaution, p.RaceWay = diskCaution(c, f.Disk), f.Domain.RaceWay
+	p.StopCaution = stopCaution(f.Status.Services)
 	p.judgeSuspects(f, losses)
 	p.judgeUnexplained(f, c, losses)
 }
@@ -108,6 +110,25 @@ func diskCaution(c whatif.Cluster, d *api.DiskStatus) string {
 		return "If a node " + fault + ", the failover depends on the heuristics of the quorum disk."
 	}
 	return "If a node " + fault + ", the failover needs a heuristic for the quorum disk: " + why + "; see qdisk(5)."
+}
+
+// stopCaution names the services that do not fail over if their node stays up but cannot stop them, or returns "".
+func stopCaution(services []api.Service) string {
+	var names []string
+	for _, g := range services {
+		if g.NeedsPersonAfterFailedStop && g.State != api.ServiceDisabled {
+			names = append(names, shortName(g.Name))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	which := names[0]
+	if len(names) > 1 {
+		which += fmt.Sprintf(" (and %d more)", len(names)-1)
+	}
+	return fmt.Sprintf(`%s would not fail over if its disk hung or its stop failed; change that with `+
+		`"haobox service set %s hardrecovery=1 stop_timeout=%d".`, which, names[0], resource.UsualStopTimeout)
 }
 
 func (p *Page) addSystem(a whatif.Answer, hypervisor string) {

@@ -141,7 +141,9 @@ type Page struct {
 	// RaceWay says what would decide a split of a pair: "flags" for z/VM's flag guests, or else turns.
 	RaceWay api.RaceWay `json:"race_way,omitempty"`
 	// DiskCaution says in a sentence which loss of a node's network only a heuristic of the quorum disk would notice.
-	DiskCaution string       `json:"disk_caution,omitempty"`
+	DiskCaution string `json:"disk_caution,omitempty"`
+	// StopCaution says in a sentence which services do not fail over if their node cannot stop them.
+	StopCaution string       `json:"stop_caution,omitempty"`
 	Nodes       []Node       `json:"nodes"`
 	Services    []ServiceRow `json:"services"`
 	// Promises say what would follow from the loss of each member, site, host and link. To keep the page short, each

@@ -74,6 +74,9 @@ func (p *Page) judgeServices(f Facts) {
 			p.Services = append(p.Services, j.cloneRow(g.InstanceOf))
 		}
 	}
+	for _, x := range f.Status.LeftOut {
+		j.judgeLeftOut(x)
+	}
 	for _, w := range j.shared {
 		if w.services > 1 {
 			w.Text += fmt.Sprintf(" (and %d more)", w.services-1)
@@ -83,6 +86,20 @@ func (p *Page) judgeServices(f Facts) {
 	slices.SortFunc(p.Services, func(a, b ServiceRow) int {
 		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Name, b.Name))
 	})
+}
+
+// judgeLeftOut adds the problem of a service with an error in cluster.conf. The service has a row already if other
+// nodes find no error in it, as when only this node lacks its agent.
+func (j *serviceJudge) judgeLeftOut(x api.LeftOutService) {
+	name := shortName(x.Name)
+	i := slices.IndexFunc(j.Services, func(row ServiceRow) bool { return row.Name == name })
+	if i < 0 {
+		row := ServiceRow{Name: name, State: api.ServiceStopped.String(), Reason: "cluster.conf has an error in it"}
+		i, j.Services = len(j.Services), append(j.Services, row)
+	}
+	report := j.reporter(&j.Services[i])
+	report(api.LevelBad, KindServiceLeftOut, time.Time{}, "cannot run, because of an error in cluster.conf: "+x.Error,
+		`"haobox config check" lists all errors; fix them with "haobox config edit"`)
 }
 
 // recoveryStates are those of a service that is down until the cluster has recovered or checked it.

@@ -104,6 +104,8 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 	case h.ReportOnly: // The check fails, but the application answers.
 		x.Remedy = h.ReportOnlyReason() + `, so it is not restarted; check what it depends on, or run ` +
 			`"haobox service restart ` + row.Name + `"; ` + x.Remedy
+	case h.CannotStop:
+		x.Remedy = "its stop has failed, so it stays on " + row.Node + "; " + x.Remedy
 	case h.Everywhere: // The check fails, and recovery has run out of nodes.
 		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node + "; check what it depends " +
 			"on; " + x.Remedy

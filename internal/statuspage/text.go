@@ -117,8 +117,10 @@ func (p *Page) Losses() (lines []string) {
 			"Quorum and fencing allow the loss of "+p.anyOf(p.CanLose)+", but "+name+" is not serving.")
 	} else if len(p.CanLose) > 0 {
 		lines = append(lines, "Can lose "+p.anyOf(p.CanLose)+p.lossCondition()+".")
-		if p.DiskCaution != "" {
-			lines = append(lines, p.DiskCaution)
+		for _, caution := range []string{p.DiskCaution, p.StopCaution} {
+			if caution != "" {
+				lines = append(lines, caution)
+			}
 		}
 	}
 	// Group the nodes by the reason why they cannot be lost, and keep the reasons in the order of the nodes.

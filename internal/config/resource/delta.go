@@ -67,7 +67,8 @@ func sameFlags(a, b *Attr) bool {
 // service run on several nodes, under another name on each.
 var steering = append(ConstraintNames(),
 	AttrDomain, AttrAutostart, AttrExclusive, "priority", AttrOpenPorts, AttrCompareExclude, AttrCompareAccepted,
-	AttrOnStandby, AttrDepend, AttrDependMode, AttrRecovery, "hardrecovery", "max_restarts", "restart_expire_time",
+	AttrOnStandby, AttrDepend, AttrDependMode, AttrRecovery, AttrHardRecovery, AttrStopTimeout,
+	"max_restarts", "restart_expire_time",
 	"migrate", "migration_mapping", "migration_uri", "migrate_options", "tunnelled", "status_program", "no_kill",
 )
 

@@ -592,6 +592,7 @@ var builtinRules = [...]Rule{
 		{Name: "domain", Reconfig: true, ContentType: "string", Short: "Failover domain", Long: "Failover domain, the nodes that may run the service."},
 		{Name: "autostart", Reconfig: true, Default: "1", HasDefault: true, ContentType: "boolean", Short: "Start the service as soon as the cluster is quorate", Long: "Start the service as soon as the cluster is quorate."},
 		{Name: "hardrecovery", Reconfig: true, Default: "0", HasDefault: true, ContentType: "boolean", Short: "Fence the node if the stop fails", Long: "Fence the node if it cannot stop the service, so that another node takes over."},
+		{Name: "stop_timeout", Reconfig: true, ContentType: "string", Short: "Time after which a stop that hangs has failed", Long: "Time after which the stop of a script, a file system, a volume or a third-party agent has failed, unless data is still being read or written."},
 		{Name: "exclusive", Reconfig: true, Default: "0", HasDefault: true, ContentType: "string", Short: "Run only on a node that runs nothing else", Long: "Run only on a node that runs nothing else."},
 		{Name: "nfslock", Default: "0", HasDefault: true, ContentType: "boolean", Short: "Recover NFS locks of the file systems and addresses of the service", Long: "Recover NFS locks of the file systems and addresses of the service."},
 		{Name: "nfs_client_cache", Default: "0", HasDefault: true, ContentType: "boolean", Short: "Cache the NFS export table for 30 seconds", Long: "Cache the NFS export table for 30 seconds."},

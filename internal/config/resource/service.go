@@ -19,7 +19,13 @@ const (
 	AttrDepend     = "depend"
 	AttrDependMode = "depend_mode"
 	AttrOnStandby  = "on_standby"
+
+	AttrHardRecovery = "hardrecovery"
+	AttrStopTimeout  = "stop_timeout"
 )
+
+// UsualStopTimeout is the stop_timeout, in seconds, that commands give a new service. systemd gives a unit as long.
+const UsualStopTimeout = 90
 
 // Recovery is what follows a failure of a service.
 type Recovery string
@@ -89,6 +95,8 @@ type Service struct {
 	Recovery Recovery
 	// HardRecovery says that its node is to be fenced when its stop fails.
 	HardRecovery bool
+	// StopTimeout is for how many seconds the stop of one of its resources may hang. It is 0 for no limit.
+	StopTimeout int
 	// DependMode is never "".
 	DependMode DependMode
 	// MaxRestarts is how often it is restarted in place within RestartExpire. It is 0 for no limit.
@@ -111,7 +119,8 @@ func (n *Node) Service() Service {
 		Autostart:      n.Get(AttrAutostart) == "" || IsYes(n.Get(AttrAutostart)),
 		Exclusive:      max(Atoi(n.Get(AttrExclusive)), 0),
 		Recovery:       ParseRecovery(n.Get(AttrRecovery)),
-		HardRecovery:   IsYes(n.Get("hardrecovery")),
+		HardRecovery:   IsYes(n.Get(AttrHardRecovery)),
+		StopTimeout:    ParseTime(n.Get(AttrStopTimeout)),
 		DependMode:     DependMode(mode),
 		MaxRestarts:    max(Atoi(n.Get("max_restarts")), 0),
 		RestartExpire:  ParseTime(n.Get("restart_expire_time")),
@@ -157,6 +166,15 @@ func (n *Node) HasApplication() bool {
 		return false
 	}
 	return n.IsApplication() || slices.ContainsFunc(n.Children, (*Node).HasApplication)
+}
+
+// StopMayFail reports whether a tree has an application or storage. Addresses alone can always be given up. n may be
+// nil.
+func (n *Node) StopMayFail() bool {
+	if n == nil {
+		return false
+	}
+	return n.IsApplication() || n.IsStorage() || slices.ContainsFunc(n.Children, (*Node).StopMayFail)
 }
 
 // IsApplication reports whether this resource may run processes, and its agent cannot tell whether they serve.

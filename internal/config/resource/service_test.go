@@ -47,8 +47,8 @@ func TestService(t *testing.T) {
 		<service name="s"/>`: manual,
 		`<resources><service name="s" recovery="relocate" autostart="0"/></resources><service ref="s"/>`: manual,
 		`<service name="s" domain="d" exclusive="yes" recovery="fence" hardrecovery="on" depend_mode="SOFT"
-		max_restarts="3" restart_expire_time="2m" priority="7" on_standby="stop"/>`: {
-			"d", true, 1, RecoverFence, true, DependSoft, 3, 120, 7, true},
+		stop_timeout="2m" max_restarts="3" restart_expire_time="2m" priority="7" on_standby="stop"/>`: {
+			"d", true, 1, RecoverFence, true, 120, DependSoft, 3, 120, 7, true},
 	} {
 		set, root := outline(t, rm)
 		if got := set.Tree[0].Service(); got != want || Load(Builtin(), root).Tree[0].Service() != want {

@@ -53,6 +53,9 @@ type Agent struct {
 	// StoppedCode replaces NotRunning as the result of a status check, unless it is 0 or the caller speaks the OCF
 	// dialect. The original agents of rgmanager differ in that status.
 	StoppedCode int
+	// StopMayHang says that the stop waits for somebody else's program or for a disk, and that nothing in cluster.conf
+	// or in a unit limits that. The stop_timeout of the service applies to it.
+	StopMayHang bool
 	// InProcess reports whether an action ends soon even if a disk or server hangs. A daemon may then call it directly
 	// instead of running the program. nil means never.
 	InProcess func(c *Call) bool

@@ -23,7 +23,7 @@ import (
 // running, and one whose node is out of reach is "recovering". Each service says what it waits for.
 func (rr *reporter) Report() Status {
 	status := rr.Status()
-	status.OldestMember = rr.isOldestMember()
+	status.OldestMember, status.OlderMember = rr.isOldestMember(), rr.st.Version < state.Version
 	rr.addDifferences(status.Services)
 	for i := range status.Services {
 		rr.completeService(&status.Services[i])
@@ -56,7 +56,10 @@ func (rr *reporter) completeService(shown *api.Service) {
 	shown.StateName = shown.State.String()
 	shown.Replication = rr.st.Replication(r)
 	shown.Suspects, shown.NeverRanOn = rr.suspectsOf(r), rr.neverRanOn(r)
-	shown.Application = rr.conf.tree[shown.Name].HasApplication()
+	tree := rr.conf.tree[shown.Name]
+	shown.Application = tree.HasApplication()
+	failsOver := shown.InstanceOf == "" // An instance is tied to its node.
+	shown.NeedsPersonAfterFailedStop = failsOver && tree.StopMayFail() && !tree.Service().HardRecovery
 	if shown.State == api.ServiceStopped && shown.Owner != 0 {
 		shown.LastOwner, shown.LastOwnerName = shown.Owner, shown.OwnerName
 		shown.Owner, shown.OwnerName = 0, ""
@@ -279,6 +282,10 @@ func (rr *reporter) waitForAgent(r *state.Record) api.Wait {
 			For: api.WaitForAgent, On: rr.st.NodeName(r.Owner),
 			Text: "waiting for its agents on " + rr.st.NodeName(r.Owner),
 		}
+	case reportsFailure && rr.unsearchable(r) != 0:
+		w := rr.waitForNode(api.WaitForOwner, rr.unsearchable(r))
+		w.Text = "it is not running on " + self + ", and may have been moved; " + w.Text
+		return w
 	case reportsFailure && l.Report().Epoch == r.Epoch:
 		return api.Wait{For: api.WaitForAgent, On: self, Text: "reporting its failure to the cluster"}
 	case r.HealthCheck.Start.Waiting:

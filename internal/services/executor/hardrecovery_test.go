@@ -29,13 +29,13 @@ func fenceable(t *testing.T, services string) *rig {
 
 func TestHardRecovery(t *testing.T) {
 	t.Parallel()
-	for kind, want := range map[string]string{"relocate": "web started on 2", "disable": "web disabled"} {
+	for _, kind := range []string{"relocate", "restart"} {
 		r := fenceable(t, hardWeb)
 		r.ask(3, kind, "web", 0)
 		r.fail(1)
 		r.want("1: stop web", "1: reboot") // and no start before it is off
 		r.fence(1)
-		r.wantState(2, want)
+		r.wantState(2, "web started on 2")
 	}
 }
 
@@ -60,7 +60,7 @@ func TestHardRecovery_Not(t *testing.T) {
 	} {
 		r := fenceable(t, tc.services)
 		r.slow["1: stop web"] = true
-		r.ask(2, "stop", "web", 0)
+		r.ask(2, "restart", "web", 0)
 		tc.meanwhile(r)
 		r.end("1: stop web")
 		r.wantState(2, "web failed")
@@ -77,8 +77,8 @@ func TestHardRecovery_OneAtATime(t *testing.T) {
 	r := fenceable(t, hardWeb+strings.Replace(hardWeb, "web", "db", 1))
 	r.ask(3, "relocate", "db", 2)
 	r.fails["2: stop db"], r.slow["2: stop db"], r.slow["1: stop web"] = true, true, true
-	r.ask(3, "stop", "web", 0)
-	r.ask(3, "stop", "db", 0)
+	r.ask(3, "restart", "web", 0)
+	r.ask(3, "restart", "db", 0)
 	r.did, r.still = nil, true
 	r.end("1: stop web")
 	r.end("2: stop db")

@@ -74,13 +74,19 @@ func (a *actor) Check(h resource.HealthCheck, done func(healthcheck.Result)) {
 	if mode == "stalls" && page != "" {
 		mode = "deadlocks"
 	}
+	if mode == "lacks-its-database" && page != "" {
+		mode = "throws"
+	}
 	switch mode {
+	case "throws":
+		res = healthcheck.Result{Outcome: healthcheck.Rejected, Text: "status 500", Status: 500}
 	case "hangs", "deadlocks":
 		res, took = healthcheck.Result{Outcome: healthcheck.Silent, Text: "no answer"}, h.Timeout
 	case "closes":
 		res = healthcheck.Result{Outcome: healthcheck.Silent, Text: "connection refused"}
 	case "errs":
-		res = healthcheck.Result{Outcome: healthcheck.Rejected, Text: "status 503", Output: a.Now().String()}
+		res = healthcheck.Result{Outcome: healthcheck.Rejected, Text: "status 503", Status: 503,
+			Output: a.Now().String()}
 	case "expired":
 		res = healthcheck.Result{Outcome: healthcheck.Invalid, Text: "the certificate has expired"}
 	case "unknown":

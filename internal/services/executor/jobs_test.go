@@ -372,16 +372,27 @@ func TestProbe_LimitEndsOnlyTheLook(t *testing.T) {
 	r.want()
 }
 
-// Only the failure of a guest waits, and only for a member that is about to join.
-func TestProbe_WaitsForLookers(t *testing.T) {
+// Only the failure of a guest waits, and only for a node of the cluster whose rgmanager is away.
+func TestProbe_Unsearchable(t *testing.T) {
 	t.Parallel()
-	for _, tc := range []struct{ guest, member, waits bool }{{true, true, true}, {false, true, false},
-		{true, false, false}} {
-		_, p, l, w := owner(t, web)
-		p.st.PolicyOf(w).Migratory, p.st.Node(2).Member, p.st.Node(2).Joined = tc.guest, tc.member, false
-		l.FailCheck(p.now, state.ReportMsg{})
-		if p.reports.waitsForJoiners(l, w) != tc.waits {
-			t.Errorf("%+v: it waits: %v", tc, !tc.waits)
+	for name, tc := range map[string]struct {
+		edit  func(*Core, *state.Node)
+		waits bool
+	}{
+		"it is about to join": {func(_ *Core, n *state.Node) { n.Member = true }, true},
+		"it has ended":        {func(*Core, *state.Node) {}, true},
+		"it is working":       {func(_ *Core, n *state.Node) { n.Member, n.Joined = true, true }, false},
+		"the node only votes": {func(_ *Core, n *state.Node) { n.Instance = 0 }, false},
+		"the node has left":   {func(c *Core, _ *state.Node) { c.engine.members = c.engine.members[:1] }, false},
+	} {
+		for _, guest := range []bool{true, false} {
+			_, p, _, w := owner(t, web)
+			n := p.st.Node(2)
+			p.st.PolicyOf(w).Migratory, n.Member, n.Joined = guest, false, false
+			tc.edit(p.Core, n)
+			if waits := p.reports.unsearchable(w) != 0; waits != (tc.waits && guest) {
+				t.Errorf("%s, guest %v: it waits: %v", name, guest, waits)
+			}
 		}
 	}
 }
@@ -391,7 +402,7 @@ func TestProbe_OnlyAFailedCheckWaitsForJoiners(t *testing.T) {
 	p := withGuest(t).proc(1)
 	l, w := p.services.get("vm:guest"), p.st.Records["vm:guest"]
 	p.st.Node(2).Joined, w.Task = false, record.TaskStop
-	l.FailCheck(p.now, state.ReportMsg{})
+	l.FailCheck(state.ReportMsg{})
 	l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: w.Epoch, OK: true})
 	p.reports.send(l, w)
 	if !l.ReportInFlight() {

@@ -49,10 +49,25 @@ func (pb *prober) unprobedNodes(r *state.Record) (out []cluster.NodeID) {
 	return out
 }
 
-// JoinLimit is how long the report of a failed virtual machine waits for rgmanagers that are about to join, because
-// the machine may have moved to one of their nodes. They usually join within a second or two. One that has to stop
-// services first is not waited for any longer.
-const JoinLimit = 10 * time.Second
+// searchPause is how often a report that waits for an unsearchable node is looked at again. Our choice.
+const searchPause = time.Second
+
+// unsearchable returns a member of the cluster to which somebody may have moved a virtual machine, and that cannot be
+// probed because its rgmanager is away or has yet to join. It returns 0 if there is none, and for other services. The
+// owner holds back the report of a failed check meanwhile, because the recovery would start the machine a second time.
+// A node that has never run rgmanager only votes, and does not count.
+func (nd *node) unsearchable(r *state.Record) cluster.NodeID {
+	if !nd.st.PolicyOf(r).Migratory {
+		return 0
+	}
+	for _, n := range nd.st.Nodes {
+		inCluster := n.Member || slices.Contains(nd.engine.members, n.ID)
+		if inCluster && n.Instance != 0 && !n.Alive() {
+			return n.ID
+		}
+	}
+	return 0
+}
 
 // runProbe runs the probe that the cluster has asked this node for.
 func (pb *prober) runProbe(l *localService, r *state.Record) {

@@ -44,13 +44,13 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 		wk.log(platform.LevelWarning, l.Name(), "Some independent resources in %s failed; Attempting inline recovery",
 			l.Name())
 		m.Lack = forReport(l.Tree().Damage())
-		l.FailCheck(wk.now, m)
+		l.FailCheck(m)
 	case found.Repaired != nil || j.recovered: // A resource has failed, and has been repaired in place.
 		if found.Repaired != nil {
 			m.Resource = state.OneLine(found.Repaired.ID())
 		}
 		m.Code = state.CodeRecovered
-		l.FailCheck(wk.now, m)
+		l.FailCheck(m)
 		// All resources are checked again when this repair has held for a while.
 		l.repairedIn = l.Epoch() + 1
 	case found.Undecided() || found.Out: // A later check will tell, and an outage goes on until then.
@@ -59,9 +59,9 @@ func (wk *worker) statusDone(j *job, res resource.Result) {
 		// A stop or restart on purpose is over. outlastedIn is not set, because the server is a new one, and its
 		// health check needs the whole grace period.
 		m = state.ReportMsg{Code: state.CodeOutlasted, Resource: state.OneLine(l.outage.resource), Requested: true}
-		l.FailCheck(wk.now, m)
+		l.FailCheck(m)
 	case l.outage.active(): // A transient fault is over, and the server is still the same.
-		l.FailCheck(wk.now, l.outage.report(wk.now, found))
+		l.FailCheck(l.outage.report(wk.now, found))
 		// This tells the health check that the new epoch is not a new start of the server.
 		l.outlastedIn = l.Epoch() + 1
 	}

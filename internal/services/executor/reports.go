@@ -44,7 +44,7 @@ func (rq *reportQueue) reportFailure(l *localService, m state.ReportMsg) {
 	if offersFencing && rq.mayBeFenced() {
 		m.Code = state.CodeFence
 	}
-	l.FailCheck(rq.now, m)
+	l.FailCheck(m)
 }
 
 // noteLeftOut keeps the reason of a job for later reports, if the service now lacks a subtree that is to be retried.
@@ -55,15 +55,6 @@ func (rq *reportQueue) noteLeftOut(j *job) {
 	if l := j.service; l.Tree() != nil && l.Tree().Lack().Retried {
 		l.leftOutFor = j.reason
 	}
-}
-
-// waitsForJoiners reports whether the failed check of a virtual machine is held back. The machine may have been moved
-// to a node that can be probed as soon as it has joined. After a pause of several nodes, each of them joins again.
-func (rq *reportQueue) waitsForJoiners(l *localService, r *state.Record) bool {
-	if !rq.st.PolicyOf(r).Migratory || !rq.now.Before(l.CheckFailedAt().Add(JoinLimit)) {
-		return false
-	}
-	return slices.ContainsFunc(rq.st.Nodes, func(n *state.Node) bool { return n.Member && !n.Joined })
 }
 
 // reportProbe answers the probe of an epoch. found says that the service was found on this node.
@@ -102,8 +93,8 @@ func (rq *reportQueue) send(l *localService, r *state.Record) {
 	switch {
 	case !rq.wanted(l, r):
 		l.DropReport()
-	case l.Report().Kind == state.ReportCheckFailed && rq.waitsForJoiners(l, r):
-		rq.agenda.dueBy(l.CheckFailedAt().Add(JoinLimit))
+	case l.Report().Kind == state.ReportCheckFailed && rq.unsearchable(r) != 0:
+		rq.agenda.dueBy(rq.now.Add(searchPause))
 	case !l.ReportInFlight() && !rq.disk.pairUnsent(r): // the state must not choose the next node by an old pair
 		rq.broadcast(l.SendReport())
 	}

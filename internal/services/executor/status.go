@@ -175,6 +175,8 @@ type Status struct {
 	Locked  bool
 	// OldestMember says that this node has been a working member for longer than all others. Only Report sets it.
 	OldestMember bool
+	// OlderMember says that the members use an older protocol than this release has. Only Report sets it.
+	OlderMember bool
 	// MaintenanceUntil is in Unix seconds, and 0 while maintenance mode is off. MaintenanceBy says who wanted it, and
 	// why.
 	MaintenanceUntil int64
@@ -191,7 +193,7 @@ func (st Status) Merge(es cluster.Status, conf *config.Config) *api.Status {
 	out := api.FromCluster(es, conf)
 	out.GroupMember = true
 	out.Locked, out.ConfigVersion = st.Locked, st.ConfigVersion
-	out.SendsAlerts = st.OldestMember
+	out.SendsAlerts, out.OlderMember = st.OldestMember, st.OlderMember
 	if st.MaintenanceUntil != 0 {
 		out.MaintenanceUntil, out.MaintenanceBy = time.Unix(st.MaintenanceUntil, 0).UTC(), st.MaintenanceBy
 	}

@@ -97,7 +97,7 @@ boot a`)
 	if b == nil || b.Core().Ready() {
 		t.Fatalf("it ended, or works\n%s", p.out.String())
 	}
-	for _, line := range []string{"b | The other rgmanagers use protocol version 11, but this one supports 8 to 9",
+	for _, line := range []string{"b | The other rgmanagers use protocol version 12, but this one supports 8 to 10",
 		"b | Service service:db failed, but this rgmanager cannot restart it"} {
 		if n := strings.Count(p.out.String(), line); n != 1 {
 			t.Errorf("%d times %q", n, line)

@@ -143,8 +143,8 @@ type watch struct {
 	// rejectedFor says for how many more attempts the last wrong answer counts. A server that has answered within
 	// the threshold is not taken for one that hangs.
 	rejectedFor int
-	// unanswered says that the last attempt has got no answer.
-	unanswered bool
+	// inDoubt says that the last attempt has got no answer, or a server error.
+	inDoubt bool
 	// firstFaultAt is when the first of the attempts in faults began.
 	firstFaultAt time.Time
 	// paused is Monitor.paused as of the attempts that were counted. Another value shows a pause since then.
@@ -232,7 +232,7 @@ func (w *watch) count(a attempt, res Result) {
 	default:
 		r.State = api.HealthPending
 	}
-	r.Text, r.Output, r.Rejected = res.Text, res.Output, w.rejectedFor > 0
+	r.Text, r.Output, r.Rejected, r.OnlyErrors = res.Text, res.Output, w.rejectedFor > 0, res.OnlyErrors
 }
 
 // publish delivers the report if it is news.
@@ -252,25 +252,28 @@ func (w *watch) check(done func(Result)) {
 		if res.Outcome == Passed && onlyKernelAnswers {
 			res = notAccepting(w.Check.Port())
 		}
-		w.unanswered = res.Outcome == Silent
+		w.inDoubt = res.Outcome == Silent || res.serverError()
 		front.combine(res, done)
 	})
 }
 
 // frontPageRequest is a request for the front page of a web server, in parallel with an attempt. It tells a server
-// that hangs from one whose checked page only waits for a database. The zero value means that there is no request.
+// that hangs or is broken from one whose checked page only lacks a database. The zero value means that there is no
+// request.
 type frontPageRequest struct {
 	// pending says that the request is under way, and answered that the server has answered it.
 	pending, answered bool
+	// rejected says that the answer was an error, or that the front page is the checked one.
+	rejected bool
 	// onEnd is set if the attempt has ended first, and waits for the request.
 	onEnd func()
 }
 
-// askFrontPage starts a request for the front page if the last attempt has got no answer, and the check is for another
-// page. A liveness check needs none, because a wrong answer restarts its server too.
+// askFrontPage starts a request for the front page if the last attempt leaves the server in doubt, and the check is
+// for another page. A liveness check needs none, because a wrong answer restarts its server too.
 func (w *watch) askFrontPage() *frontPageRequest {
 	front, isOther := w.Check.FrontPage()
-	request := &frontPageRequest{pending: w.unanswered && isOther && !w.Check.Liveness}
+	request := &frontPageRequest{pending: w.inDoubt && isOther && !w.Check.Liveness, rejected: !isOther}
 	if request.pending {
 		w.m.world.Check(front, request.end)
 	}
@@ -279,20 +282,21 @@ func (w *watch) askFrontPage() *frontPageRequest {
 
 // end takes the result of the request.
 func (f *frontPageRequest) end(res Result) {
-	f.pending = false
+	f.pending, f.rejected = false, res.Outcome == Rejected
 	f.answered = res.Outcome == Passed || res.Outcome == Rejected
 	if f.onEnd != nil {
 		f.onEnd()
 	}
 }
 
-// combine hands the result of the attempt on to done. A Silent result first waits for the request. An answer there
-// turns Silent into Rejected, which causes no restart.
+// combine hands the result of the attempt on to done. A Silent result or a server error first waits for the
+// request. An answer there turns Silent into Rejected, which causes no restart.
 func (f *frontPageRequest) combine(res Result, done func(Result)) {
-	if res.Outcome == Silent && f.pending {
+	if f.pending && (res.Outcome == Silent || res.serverError()) {
 		f.onEnd = func() { f.combine(res, done) }
 		return
 	}
+	res.OnlyErrors = res.serverError() && f.rejected
 	if res.Outcome == Silent && f.answered {
 		res.Outcome, res.Text = Rejected, res.Text+", but the front page answers"
 	}

@@ -38,6 +38,16 @@ type Result struct {
 	Output string
 	// Status is the HTTP status of an answer that has not passed, or 0.
 	Status int
+	// OnlyErrors says that the answer was a serverError, and that the front page does not work either. The Monitor
+	// sets it.
+	OnlyErrors bool
+}
+
+// serverError reports whether a web server has failed at a request. That leaves out 503, with which a server says
+// that it is not ready, or is under maintenance.
+func (r Result) serverError() bool {
+	const first, unavailable = 500, 503 // RFC 9110, section 15.6
+	return r.Outcome == Rejected && r.Status >= first && r.Status != unavailable
 }
 
 // Listener is a listening TCP socket of a service that is not bound to a loopback address.
@@ -69,6 +79,8 @@ type Report struct {
 	Page string `cbor:"7,keyasint,omitempty"`
 	// PageOK says that the last accepted answer of Page had a status below 400.
 	PageOK bool `cbor:"8,keyasint,omitempty" since:"9"`
+	// OnlyErrors is that of the last attempt that has failed.
+	OnlyErrors bool `cbor:"9,keyasint,omitempty" since:"10"`
 	// FailingFor is the time since the first of the failed attempts began. It stays on the node that has made them.
 	FailingFor time.Duration `cbor:"-"`
 }
@@ -76,7 +88,7 @@ type Report struct {
 // Same reports whether two reports differ in nothing but Output and FailingFor, which may be new each time.
 func (r Report) Same(o Report) bool {
 	sameVerdict := r.State == o.State && r.Text == o.Text
-	sameKind := r.Rejected == o.Rejected && r.Inconclusive == o.Inconclusive
+	sameKind := r.Rejected == o.Rejected && r.Inconclusive == o.Inconclusive && r.OnlyErrors == o.OnlyErrors
 	sameTargets := slices.Equal(r.Ports, o.Ports) && r.Page == o.Page && r.PageOK == o.PageOK
 	return sameVerdict && sameKind && sameTargets
 }

@@ -50,7 +50,14 @@ type Attempt struct {
 	// Revertible says that a health check has caused the present stop. If the stop fails, the owner keeps the service.
 	// Every stop sets it.
 	Revertible bool `cbor:"10,keyasint,omitempty" since:"9"`
+	// Hung says that the present stop is Revertible, but that the server has ceased to answer at all, so that a
+	// fencing takes nothing from its clients. Every stop sets it.
+	Hung bool `cbor:"11,keyasint,omitempty" since:"10"`
 }
+
+// GiveUpVersion is the first version of the members' protocol that has Attempt.Hung, Record.NeverStarted and
+// HealthCheck.CannotStop. They stay zero while a member has an older one.
+const GiveUpVersion = 10
 
 // EndAttempt forgets the present attempt, if there is one.
 func (r *Record) EndAttempt() { r.Attempt = Attempt{} }

@@ -60,6 +60,8 @@ type HealthCheck struct {
 	// StopRetryAt is set if such a stop has failed, so that the owner has kept the service. Until that time, in Unix
 	// seconds, neither a failed resource nor a missing dependency stops it again. Any stop clears it.
 	StopRetryAt int64 `cbor:"14,keyasint,omitempty" since:"9"`
+	// CannotStop says that such a stop has failed, and that the service has neither passed nor left its owner since.
+	CannotStop bool `cbor:"15,keyasint,omitempty" since:"10"`
 }
 
 // LongestStart returns how many seconds a start is known to need at least.
@@ -218,7 +220,7 @@ func (r *Record) notePass(ev Event) {
 	}
 	h.StartedAt = 0
 	h.Changed, h.Relearn = false, false
-	h.Recovery.Active, h.Disrupted = false, false
+	h.Recovery.Active, h.Disrupted, h.CannotStop = false, false, false
 }
 
 // startHasStalled reports whether the first pass, at a time in Unix seconds, has taken more than twice as long as
@@ -325,6 +327,9 @@ func (r *Record) Disrupt(ev Event) {
 	}
 }
 
+// NoteHung follows Disrupt if the server has served on its owner, and no longer answers at all.
+func (r *Record) NoteHung(ev Event) { r.Hung = ev.Version >= GiveUpVersion }
+
 // EndDisruption notes that the service has a fault for which no health check is to blame.
 func (r *Record) EndDisruption() { r.HealthCheck.Disrupted, r.HealthCheck.StopRetryAt = false, 0 }
 
@@ -333,7 +338,7 @@ func (r *Record) EndDisruption() { r.HealthCheck.Disrupted, r.HealthCheck.StopRe
 func (r *Record) RevertStop(ev Event, retryAt int64) {
 	r.EndAttempt()
 	r.BeginStart(ev, r.owner())
-	r.HealthCheck.StopRetryAt = retryAt
+	r.HealthCheck.StopRetryAt, r.HealthCheck.CannotStop = retryAt, ev.Version >= GiveUpVersion
 }
 
 // KeepAfterFailedRevert handles a service that can be neither stopped nor started on its owner. It stays there and

@@ -175,8 +175,11 @@ type Record struct {
 	// HealthCheck is what the cluster knows of the check that asks the application itself.
 	HealthCheck HealthCheck `cbor:"40,keyasint,omitempty"`
 
+	// NeverStarted says that the service was added to the running cluster, and that no start has succeeded since.
+	NeverStarted bool `cbor:"50,keyasint,omitempty" since:"10"`
+
 	// FailedAttempts exists only in state.TestVersion. In every other version it is 0.
-	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"10"`
+	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"11"`
 
 	// policyIndex is where FindPolicy last found the service in the policy. It is a hint, and is not replicated.
 	policyIndex int `cbor:"-"`
@@ -184,6 +187,9 @@ type Record struct {
 
 // IsNew reports whether the service is still in the state in which it came into the configuration.
 func (r *Record) IsNew() bool { return r.StateChangedAt == 0 }
+
+// NoteAdded notes that the service has just been added to the configuration of a running cluster.
+func (r *Record) NoteAdded(ev Event) { r.NeverStarted = ev.Version >= GiveUpVersion }
 
 // StartedAtRest reports whether the service is started, and has no task.
 func (r *Record) StartedAtRest() bool { return r.State == api.ServiceStarted && r.Task == NoTask }

@@ -140,6 +140,7 @@ func (r *Record) Claim(ev Event, successor cluster.Member) {
 // MarkStarted notes that the service runs on its owner, after a start or after a move that was called off.
 func (r *Record) MarkStarted(ev Event) {
 	defer r.publish(ev, r.Service, r.Host())
+	r.NeverStarted = false
 	r.become(api.ServiceStarted, r.owner())
 	r.KeepsNode = false
 }
@@ -183,7 +184,7 @@ func (r *Record) BeginStop(ev Event, next AfterStop) {
 	r.become(api.ServiceStopping, r.owner())
 	// A service that is stopped to be removed does not stay frozen.
 	r.setFlag(api.FlagFrozen, r.Frozen() && next != AfterStopRemove)
-	r.AfterStop, r.Revertible = next, false
+	r.AfterStop, r.Revertible, r.Hung = next, false, false
 	r.ForgetFailedPrimary()
 	r.assign(ev, TaskStop)
 }
@@ -192,7 +193,7 @@ func (r *Record) BeginStop(ev Event, next AfterStop) {
 func (r *Record) BeginRecovery(ev Event, next AfterStop, policy string) {
 	defer r.publish(ev, r.Service, r.Host())
 	r.become(api.ServiceRecoverable, r.owner())
-	r.AfterStop, r.OwnRecovery, r.Revertible = next, policy, false
+	r.AfterStop, r.OwnRecovery, r.Revertible, r.Hung = next, policy, false, false
 	r.ForgetFailedPrimary()
 	r.assign(ev, TaskStop)
 }
@@ -235,7 +236,7 @@ func (r *Record) MarkStopped(ev Event) {
 	if r.LentTo == r.Owner {
 		r.LentTo = 0
 	}
-	r.LocationKnown = true
+	r.LocationKnown, r.HealthCheck.CannotStop = true, false
 	r.StoppedByHand = r.AfterStop == AfterStopStay
 	if r.StoppedByHand {
 		r.RetryAt = 0 // That time was for a subtree, and would now start the whole service.
@@ -247,6 +248,7 @@ func (r *Record) MarkStopped(ev Event) {
 // that no other node can have taken it over unnoticed.
 func (r *Record) LoseOwner(ev Event, located bool) {
 	defer r.publish(ev, r.Service, r.Host())
+	r.HealthCheck.CannotStop = false
 	r.become(api.ServiceStopped, nobody)
 	r.LocationKnown = located
 }

@@ -14,6 +14,7 @@ package resourceexec
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -69,6 +70,10 @@ type Job struct {
 	Timeout time.Duration
 	// Enforced makes Timeout the limit.
 	Enforced bool
+	// StopTimeout is that of the service, or 0. Only a stop has it; see stoptimeout.go.
+	StopTimeout time.Duration
+	// MountPoints are those of the service, if there is a StopTimeout.
+	MountPoints []string
 	// Tolerance is how long the resource may stop answering. A check that fails slowly is repeated for that long.
 	Tolerance time.Duration
 	// MaxPause is how long its disk may stop answering. It extends the enforced timeout of a job that changes it.
@@ -160,6 +165,9 @@ func FromCall(c resource.Call, dir string) Job {
 		top = top.Parent
 	}
 	j.Service = top.ID()
+	if j.Action == "stop" {
+		j.limitStop(top)
+	}
 	for _, v := range n.Values() {
 		if !v.Null {
 			j.Params = append(j.Params, agents.Param{Name: v.Name, Value: v.Value})
@@ -294,8 +302,15 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 func (r *Runner) Run(ctx context.Context, j Job) Result {
 	start := r.Env.Clock.Now()
 	j.failure = &failureReason{}
+	watched, endWatch := r.watchStop(ctx, j)
 	// This is dispatch, repeated for a check that may only have failed because the resource is paused.
-	res := r.dispatchPatiently(ctx, j)
+	res := r.dispatchPatiently(watched, j)
+	hung := res.Canceled && errors.Is(context.Cause(watched), errStopHangs)
+	endWatch()
+	if hung {
+		res.Exit, res.Canceled, res.Unknown, res.TimedOut = agents.Generic, false, false, true
+		r.log(j, slog.LevelError, "%s", j.hangText())
+	}
 	res.Elapsed = r.Env.Clock.Now().Sub(start)
 	foundPromoted := j.OfInstance && j.Action == "status" && res.Exit == resource.ExitPromoted
 	if foundPromoted && !res.Canceled {
@@ -304,7 +319,10 @@ func (r *Runner) Run(ctx context.Context, j Job) Result {
 	if res.Exit != agents.OK {
 		res.Reason = cmp.Or(j.reason(), j.exitText(res.Exit))
 		res.Lines = j.lastLines()
-		if res.TimedOut {
+		switch {
+		case hung:
+			res.Reason = j.hangText()
+		case res.TimedOut:
 			res.Reason = j.timeoutText()
 		}
 		if len(j.Unmounted) > 0 && !agents.BlamesLocalFiles(r.Env, res.Reason, j.Unmounted) {

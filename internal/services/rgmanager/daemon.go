@@ -50,6 +50,8 @@ type Daemon struct {
 
 	// resources are those that the core was last given. They are nil until managing is set.
 	resources *resource.Set
+	// leftOut are the services that resources lacks, because of their errors.
+	leftOut []api.LeftOutService
 	// loggedRM has the settings of <rm> from the last reload, so that only changes are logged.
 	loggedRM config.RM
 	// managing says that the core is given the configuration, without which it does nothing about services. It is set
@@ -217,9 +219,7 @@ func (d *Daemon) Reload() {
 	}
 	d.loggedRM = c.RM
 	set, left := d.world.Services(c)
-	for _, l := range left {
-		d.log(platform.LevelErr, l.ID, "Ignoring %s until the configuration is fixed: %v", l.ID, l.Why)
-	}
+	d.noteLeftOut(c, left)
 	for _, m := range set.Messages {
 		switch m.Kind {
 		case resource.KindError, resource.KindWarning, resource.KindStderr:
@@ -229,6 +229,23 @@ func (d *Daemon) Reload() {
 	d.resources = set
 	d.Step(executor.Config{Config: c, Set: set})
 }
+
+// noteLeftOut logs the services with errors in c, and keeps them for LeftOut.
+func (d *Daemon) noteLeftOut(c *config.Config, left []config.LeftOut) {
+	d.leftOut = nil
+	if len(left) == 0 {
+		return
+	}
+	redactor := c.Redactor()
+	for _, l := range left {
+		d.log(platform.LevelErr, l.ID, "Ignoring %s until the configuration is fixed: %v", l.ID, l.Why)
+		text := redactor.Text(fmt.Sprintf("line %d: %s", l.Why.Pos.Line, l.Why.Message()))
+		d.leftOut = append(d.leftOut, api.LeftOutService{Name: l.ID, Error: text})
+	}
+}
+
+// LeftOut returns the services that the core was not given, because of their errors. The caller must not change them.
+func (d *Daemon) LeftOut() []api.LeftOutService { return d.leftOut }
 
 // Shutdown ends the daemon. Its services move to other nodes, or with keep they stay running for the next process on
 // this node. If the previous process may have left services running, the core is given the configuration first, even

@@ -145,6 +145,9 @@ func (s *State) applyConfig(p *Policy) {
 		name := p.Services[i].Name
 		if s.Records[name] == nil {
 			r := record.New(name)
+			if before.Version != 0 {
+				r.NoteAdded(s.event())
+			}
 			s.Records[name] = r
 			s.order, s.loads = nil, nil // These caches lack the new record.
 			s.out.Changes = append(s.out.Changes, ServiceChange{New: r.Service})

@@ -32,9 +32,9 @@ func TestApply_Timer(t *testing.T) {
 func TestApply_Reports(t *testing.T) {
 	offer := reports(ReportDone, ReportMsg{Code: CodeFence})
 	checkRules(t, []rule{
-		{"the owner offers to be fenced", story(asks("stop", 0), offer),
+		{"the owner offers to be fenced", story(asks("restart", 0), offer),
 			"web stopping on 1; = Failure | hardrecovery is set"},
-		{"that would not help", story(onlyOn(1), asks("stop", 0), offer), "web failed, may run on 1; = Failure"},
+		{"that would not help", story(onlyOn(1), asks("restart", 0), offer), "web failed, may run on 1; = Failure"},
 		{"only a primary may refuse a stop", story(asks("stop", 0), reports(ReportDone, ReportMsg{Code: CodeStays})),
 			"web failed, may run on 1; = Failure"},
 		{"and a service whose check passes again",

@@ -15,7 +15,7 @@ import (
 //   - Its recovery policy neither disables it nor fences its node. recoveryFor is the only source of that policy.
 //   - A stop that fails is reverted: the owner starts the service again. It keeps its owner, so no other node can
 //     start it.
-//   - If the owner offers to be fenced for that failed stop, the state declines.
+//   - If the owner offers to be fenced for that failed stop, the state declines, unless the server hangs (Hung).
 //
 // A fault of the service's storage ends this protection, because the stop cannot have caused that fault.
 //

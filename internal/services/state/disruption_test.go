@@ -12,6 +12,7 @@ import (
 func failsOffering(kind ReportKind) step { return reports(kind, ReportMsg{Code: CodeFence}) }
 
 // Whatever the agents of a service and of its dependent do after a check has stopped them, nothing needs a person.
+// Only the node of a server that hangs and cannot be stopped is fenced.
 func TestDisruption_NeverDisabledFailedOrFenced(t *testing.T) {
 	t.Parallel()
 	const steps = 60
@@ -27,6 +28,9 @@ func TestDisruption_NeverDisabledFailedOrFenced(t *testing.T) {
 		for range steps {
 			x := &world{w.planner, t, w.st.OrderedRecords()[random.IntN(2)]}
 			anyFault(x.web, random)(x)
+			if w.st.out.ToFence == w.web && w.web.Hung {
+				break
+			}
 			for _, r := range w.st.OrderedRecords() {
 				if r.State == api.ServiceDisabled || r.State == api.ServiceFailed || w.st.out.ToFence != nil {
 					t.Fatalf("seed %d: %s; a node is fenced: %v", seed, r.Summary(), w.st.out.ToFence != nil)

@@ -45,10 +45,22 @@ const (
 	takesNoServices availability = false // it has gone, is leaving, or is known to be off or idle
 )
 
+// lastingStopVersion is the first version of the protocol in which only placeAllServices ends a stop by hand.
+const lastingStopVersion = 10
+
 // placeServices starts and moves services after the availability of the node id has changed. id is 0 if the cause
-// concerns no single node. Each service sees where those before it have gone. As in RHEL 6, such a change also ends
-// a stop that a person has asked for.
+// concerns no single node. Each service sees where those before it have gone.
 func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
+	ev.place(id, change, ev.Version < lastingStopVersion)
+}
+
+// placeAllServices is placeServices after a node has joined or gone, or after the services were unlocked. As in
+// RHEL 6, that also ends a stop that a person has asked for, but not while maintenance mode is on.
+func (ev *evaluator) placeAllServices(id cluster.NodeID, change availability) {
+	ev.place(id, change, ev.Version < lastingStopVersion || ev.MaintenanceUntil == 0)
+}
+
+func (ev *evaluator) place(id cluster.NodeID, change availability, endStopsByHand bool) {
 	up := change == mayTakeServices
 	ev.refresher.retryAllRefreshes()
 	if ev.Locked {
@@ -64,12 +76,14 @@ func (ev *evaluator) placeServices(id cluster.NodeID, change availability) {
 		}
 	}
 	records := ev.OrderedRecords()
-	for _, r := range records {
-		r.EndStopByHand()
+	if endStopsByHand {
+		for _, r := range records {
+			r.EndStopByHand()
+		}
 	}
 	for _, r := range records {
 		switch {
-		case !ev.mayActOn(r):
+		case !ev.mayActOn(r), r.State == api.ServiceStopped && r.StoppedByHand:
 			continue
 		case r.State == api.ServiceStopped:
 			ev.lifecycle.startIfPossible(r)

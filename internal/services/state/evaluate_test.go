@@ -13,7 +13,10 @@ func TestEvaluate_InTurn(t *testing.T) {
 	comes := func(steps ...step) step { return story(story(steps...), node2Comes) }
 	const moves = webRuns + "; move service:web"
 	checkRules(t, []rule{
-		{"a change of the members ends a stop by hand", comes(isStopped, byHand, onlyOn()), "web stopped"},
+		{"a change of members ends a stop by hand", story(isStopped, byHand, onlyOn(), nodeLeft(2)), "web stopped"},
+		{"not in maintenance mode", story(isStopped, byHand, inMaintenance, nodeLeft(2)), "web stopped, by hand"},
+		{"nor does another change", comes(isStopped, byHand), "web stopped, by hand"},
+		{"except beside an older member", comes(inVersion(9), isStopped, byHand, onlyOn()), "web stopped"},
 		{"a stopped service starts", comes(isStopped), "web starting on 3"},
 		{"one leaves a node on standby", comes(onStandby(1), inDomain(3, 2), isGuest), "web migrating on 1, to 3"},
 		{"not a busy one", comes(onStandby(1), isBusy), webRuns + ", busy"},

@@ -25,14 +25,16 @@ import (
 // quorum.
 func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 	stopEnded := m.Kind == ReportDone && r.Task == record.TaskStop
-	// A stop that can be reverted leaves the service with its owner, so its failure needs no fencing.
-	failedStop := stopEnded && !pl.mayRevertStop(r)
+	// A stop that can be reverted leaves the service with its owner. That is better than a fencing, unless it hangs.
+	failedStop := stopEnded && (r.Hung || !pl.mayRevertStop(r))
 	checkEnded := m.Kind == ReportCheckFailed && r.Task == record.NoTask
 	failedCheck := checkEnded && pl.recoveryFor(r, m.Recovery) == recoverFence
 	switch {
 	case !failedStop && !failedCheck:
 		return false
 	case r.RetriesFailedStop, pl.Unmanaged(r), r.Finishing, pl.Locked: // An administrator is at work.
+		return false
+	case failedStop && pl.Version >= record.GiveUpVersion && pl.nobodyMisses(r):
 		return false
 	case slices.ContainsFunc(pl.Nodes, func(n *Node) bool { return n.Member && !n.Joined }):
 		return false // That node may be about to be fenced.
@@ -50,6 +52,21 @@ func (pl *Placer) fencingHelps(r *Record, m ReportMsg) bool {
 			return false
 		}
 		return !pl.Unmanaged(o) && pl.runsElsewhere(o)
+	})
+}
+
+// nobodyMisses reports whether no client waits for a service whose stop has failed: a person wants it down, or is
+// still adding it. A fencing would only interrupt the other services of its node.
+func (pl *Placer) nobodyMisses(r *Record) bool {
+	beingAdded := r.NeverStarted || api.Requester(r.Serving.From.By).IsTrial()
+	if beingAdded || r.Removed || r.StopsForGood() {
+		return true
+	}
+	// It may be stopping because a person has stopped a service that it needs.
+	wanted := func(x *Record) bool { return x.State != api.ServiceDisabled && !x.StoppedByHand && !x.StopsForGood() }
+	p := pl.PolicyOf(r)
+	return !p.DependSoft && slices.ContainsFunc(p.Depend, func(base string) bool {
+		return !slices.ContainsFunc(pl.RecordsOf(base), wanted)
 	})
 }
 

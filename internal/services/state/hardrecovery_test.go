@@ -4,18 +4,39 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/record"
 )
 
 func offersFencing(kind ReportKind) step { return reports(kind, ReportMsg{Code: CodeFence}) }
 
+func inVersion(version uint8) step { return func(w *world) { w.st.Version = version } }
+
+func stopsOnTrial(w *world) {
+	w.ask("relocate", 2)
+	w.web.Serving.From.By = string(api.Requester("root").ForTrial())
+}
+
 func TestHardRecovery_WhenFencingHelps(t *testing.T) {
-	stopFails := story(isStopping(record.AfterStopStay), offersFencing(ReportDone))
+	stopFails := story(isStopping(record.AfterStopRelocate), offersFencing(ReportDone))
 	fails := story(recovers(recoverFence), offersFencing(ReportCheckFailed))
 	alone := func(steps ...step) step { return story(onlyOn(1), story(steps...)) }
 	avoidsWeb := requires(apartFrom("web"))
 	checkAnswers(t, func(w *world) any { return w.st.out.ToFence != nil }, []rule{
 		{"a failed stop", stopFails, "true"},
+		{"a person has stopped it", story(asks("stop", 0), offersFencing(ReportDone)), "false"},
+		{"or disabled it", story(asks("disable", 0), offersFencing(ReportDone)), "false"},
+		{"beside an older member", story(inVersion(9), asks("stop", 0), offersFencing(ReportDone)), "true"},
+		{"or removed it", story(isRemoved, stopFails), "false"},
+		{"or stopped what it needs", story(another("db", 0, isDisabled), needsDB, stopFails), "false"},
+		{"what it needs is only down", story(another("db", 0), needsDB, stopFails), "true"},
+		{"it has just been added", story(func(w *world) { w.web.NoteAdded(w.st.event()) }, stopFails), "false"},
+		{"and has started since", story(func(w *world) { w.web.NoteAdded(w.st.event()) }, isStarting, ends(true),
+			stopFails), "true"},
+		{"it is on trial", story(stopsOnTrial, offersFencing(ReportDone)), "false"},
+		{"its server hangs", story(hasCheck, isSilent, offersFencing(ReportDone)), "true"},
+		{"beside an older member too", story(inVersion(9), hasCheck, isSilent, offersFencing(ReportDone)), "false"},
+		{"its server has yet to pass", story(isUnproven, isSilent, offersFencing(ReportDone)), "false"},
 		{"a failed start", story(isStarting, offersFencing(ReportDone)), "false"},
 		{"a failed check", fails, "true"},
 		{"with another policy", offersFencing(ReportCheckFailed), "false"},
@@ -43,7 +64,7 @@ func TestHardRecovery_WhenFencingHelps(t *testing.T) {
 }
 
 func TestHardRecovery_Fencing(t *testing.T) {
-	stopFails := story(asks("stop", 0), offersFencing(ReportDone))
+	stopFails := story(asks("restart", 0), offersFencing(ReportDone))
 	fails := story(recovers(recoverFence), offersFencing(ReportCheckFailed))
 	type outcome struct {
 		world     string

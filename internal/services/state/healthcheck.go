@@ -83,9 +83,9 @@ type HealthCheckMsg struct {
 // HealthChecks takes the results of health checks, and decides what follows from them.
 //
 //   - Only a configured check that the owner has seen fail leads to a recovery. Unless it is a liveness check, a
-//     server that answers is only reported.
+//     server that answers is not restarted. If it answers only with errors, one other node is tried.
 //   - A service is stopped for its check only if it is known where it starts next. disruption.go keeps that stop from
-//     leaving it disabled or failed, and from having a node fenced.
+//     leaving it disabled or failed.
 type HealthChecks struct {
 	*Journal
 	placer    *Placer
@@ -114,7 +114,7 @@ func (hc *HealthChecks) Of(r *Record) api.ServiceHealth {
 	out.Text, out.Output, out.Rejected = h.Report.Text, h.Report.Output, h.Report.Rejected
 	out.Everywhere = h.Recovery.ExhaustedAt != 0
 	if out.State == api.HealthFailing && p.Check != "" {
-		out.ReportOnly = hc.onlyReports(r)
+		out.ReportOnly, out.CannotStop = hc.onlyReports(r), h.CannotStop
 		out.BackingOff = hc.mayRecover(r) && h.Recovery.BackOffUntil != 0
 	}
 	// One peer that reaches the service makes it reachable. It is unreachable only if all peers fail, and at least one

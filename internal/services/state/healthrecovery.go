@@ -39,7 +39,13 @@ const (
 	reportOnlyVersion = 9
 	// backOffVersion has the back-off. Before it, all remedies are tried again at intervals, called rounds.
 	backOffVersion = 9
+	// tryElsewhereVersion moves a server that answers only with errors.
+	tryElsewhereVersion = 10
 )
+
+// errorsTolerated is for how many seconds a server may answer only with errors before another node is tried. Our
+// choice: it outlasts the restart or the failover of a database that the server needs.
+const errorsTolerated = 30
 
 // reviewFailingCheck tries the next remedy for a check that is failing: the node that a move has left, a restart in
 // place, and then each other node. If the check has been passing instead, its node may get a remedy again.
@@ -73,8 +79,31 @@ func (hc *HealthChecks) reviewFailingCheck(r *Record) {
 	if returning {
 		return
 	}
-	if awaited == nil && hc.mayRecover(r) {
+	switch {
+	case awaited != nil:
+		return
+	case hc.mayRecover(r):
 		hc.recoverFromFailingCheck(r)
+	case hc.onlyReports(r):
+		hc.tryElsewhereOnce(r)
+	}
+}
+
+// tryElsewhereOnce moves a server that serves no page at all, because the fault may be that of its node. A cause
+// outside of the cluster costs one move. The next try needs a time of api.FailureMemory without a failure.
+func (hc *HealthChecks) tryElsewhereOnce(r *Record) {
+	h, p := &r.HealthCheck, hc.PolicyOf(r)
+	switch {
+	case hc.Version < tryElsewhereVersion, !h.Report.OnlyErrors, hc.now-h.Since < errorsTolerated:
+		return
+	case h.Recovery.Count > 0, p.Recovery == recoverDisable:
+		return
+	}
+	r.TryRemedyOn(r.Owner)
+	if next := hc.nextRemedyNode(r); next != 0 {
+		r.BeginHealthRecovery()
+		hc.moveForCheck(r, next)
+		r.Disrupt(hc.event())
 	}
 }
 
@@ -120,6 +149,8 @@ func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 		isRepeat = x.Count > 0
 		r.BeginHealthRecovery()
 	}
+	// The stop that a remedy begins makes the report void.
+	hung := !r.HealthCheck.Report.Rejected && !r.HealthCheck.Start.Waiting
 	tried := hc.tryRemedy(r)
 	// A new recovery first tries the remedies that the last one has left. If there are none, it starts over.
 	if !tried && isRepeat {
@@ -129,6 +160,9 @@ func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 	switch {
 	case tried:
 		r.Disrupt(hc.event())
+		if hung {
+			r.NoteHung(hc.event())
+		}
 	case x.ExhaustedAt == 0:
 		r.ExhaustRemedies(hc.event())
 		hc.log(r.Owner, platform.LevelErr, r, "Service %s keeps running here: no other node is left to try", r.Name)
@@ -146,11 +180,7 @@ func (hc *HealthChecks) tryRemedy(r *Record) bool {
 	h, p := &r.HealthCheck, hc.PolicyOf(r)
 	// TryRemedyOn marks the node as tried, and reports whether it had not been tried before.
 	firstHere := r.TryRemedyOn(r.Owner)
-	// next is the node to move to, or 0 if there is none. The argument 0 says that no node is preferred.
-	next := hc.placer.placeAfterStop(r, slices.Concat(h.Recovery.Tried, hc.placer.unreadyNodes(r)), 0, assumptions{})
-	if p.Recovery == recoverRestartDisable || p.InstanceOf != "" {
-		next = 0 // Such a service never moves.
-	}
+	next := hc.nextRemedyNode(r)
 	// A restart comes first if none was tried on this node, and the check has passed since the service started here.
 	workedHere := firstHere && !h.Start.Waiting
 	prefersMove := p.Recovery == recoverRelocate && next != 0
@@ -159,15 +189,30 @@ func (hc *HealthChecks) tryRemedy(r *Record) bool {
 	case triesRestart && hc.expireAndAllowRestart(r):
 		hc.lifecycle.stopToRecover(r, record.AfterStopRecover, recoverRestart.String())
 	case next != 0:
-		r.ForgetRestarts()
-		r.PlanRelocation(r.Owner, next)
-		r.Exclude(h.Recovery.Tried...)
-		r.TryRemedyOn(next)
-		hc.lifecycle.stopToRecover(r, record.AfterStopRelocate, "")
+		hc.moveForCheck(r, next)
 	default:
 		return false
 	}
 	return true
+}
+
+// nextRemedyNode returns the best node that is ready for a service and has not been tried, or 0.
+func (hc *HealthChecks) nextRemedyNode(r *Record) cluster.NodeID {
+	if p := hc.PolicyOf(r); p.Recovery == recoverRestartDisable || p.InstanceOf != "" {
+		return 0 // Such a service never moves.
+	}
+	const noPreference = 0
+	unfit := slices.Concat(r.HealthCheck.Recovery.Tried, hc.placer.unreadyNodes(r))
+	return hc.placer.placeAfterStop(r, unfit, noPreference, assumptions{})
+}
+
+// moveForCheck stops a service, so that it starts on the node next.
+func (hc *HealthChecks) moveForCheck(r *Record, next cluster.NodeID) {
+	r.ForgetRestarts()
+	r.PlanRelocation(r.Owner, next)
+	r.Exclude(r.HealthCheck.Recovery.Tried...)
+	r.TryRemedyOn(next)
+	hc.lifecycle.stopToRecover(r, record.AfterStopRelocate, "")
 }
 
 // returnToOrigin takes back a move after which the check has not passed, and reports whether it did. Unlike

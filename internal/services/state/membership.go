@@ -148,7 +148,7 @@ func (ms *membership) nodeDown(n *Node) {
 			ms.addDecision(Decision{Service: r.Name, From: r.State, To: r.State, Node: 0, Why: WhyOwnerGone(n.Name)})
 		}
 	}
-	ms.evaluator.placeServices(n.ID, takesNoServices)
+	ms.evaluator.placeAllServices(n.ID, takesNoServices)
 }
 
 // markServicesUnknown notes that a node has failed. Its part of the cluster may be quorate in its own eyes, and may
@@ -254,7 +254,7 @@ func (ms *membership) applyJoin(m JoinMsg) {
 			ms.pairs.noteOwner(r)
 		}
 	}
-	ms.evaluator.placeServices(n.ID, mayTakeServices)
+	ms.evaluator.placeAllServices(n.ID, mayTakeServices)
 }
 
 // reconcile takes what a joining node says about a service that it owns, or that may
@@ -329,7 +329,7 @@ func (ms *membership) applySafe(m SafeMsg) {
 		}
 	}
 	ms.lifecycle.dropLostProbes()
-	ms.evaluator.placeServices(n.ID, takesNoServices)
+	ms.evaluator.placeAllServices(n.ID, takesNoServices)
 }
 
 // ownerStopped frees a service whose owner has not reported a stop, but is off or has said that it does not run it.
@@ -377,7 +377,7 @@ func (ms *membership) markIdle(id cluster.NodeID, cause string) {
 	ms.Node(id).ServicesKnown = true
 	ms.successors.endAppointmentsOf(id)
 	ms.cause = cause
-	ms.evaluator.placeServices(id, takesNoServices)
+	ms.evaluator.placeAllServices(id, takesNoServices)
 }
 
 // applyLeaving notes that the sender shuts down. settle then moves its services.
@@ -412,7 +412,7 @@ func (ms *membership) applyRelease(m ReleaseMsg) {
 			ms.ownerStopped(r, "is no longer running on "+n.Name)
 		}
 	}
-	ms.evaluator.placeServices(n.ID, takesNoServices)
+	ms.evaluator.placeAllServices(n.ID, takesNoServices)
 }
 
 // WhyOwnerGone returns the text for a service that waits for the fencing of a node.

@@ -36,7 +36,7 @@ func (ov *overrides) setLocked(on bool) {
 		return
 	}
 	ov.log(0, platform.LevelNotice, nil, "Resource Groups Unlocked")
-	ov.evaluator.placeServices(0, mayTakeServices)
+	ov.evaluator.placeAllServices(0, mayTakeServices)
 }
 
 // setStandby puts a node on standby, so that its services move away, or ends that.

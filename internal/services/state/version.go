@@ -6,13 +6,11 @@ import "errors"
 // all of them know (cluster.Versioned). A version is the bytes of messages and snapshots, and all that Apply decides.
 // docs/design.md says how to make a new one.
 const (
-	// Version is the newest version that this release knows. Version 9 adds to version 8:
-	//   - the temporary standby, and the outages in Readiness;
-	//   - record.Blame, record.Reevaluation, and bans that double in length;
-	//   - the kind of a checked page's last answer, and the recovery from failed health checks (disruption.go);
-	//   - the wait of a failed service for the restart of its instance (awaitInstance), and Record.FailedPrimary;
-	//   - the cluster time in the stamp that begins each message.
-	Version = 9
+	// Version is the newest version that this release knows. Version 9 is that of release 0.4. Version 10 adds:
+	//   - when a failed stop has a node fenced: for a server that hangs, but not while a person is at work;
+	//   - a stop by hand that only a change of the members ends;
+	//   - one move of a server that answers only with errors.
+	Version = 10
 	// Oldest is the oldest version that this release knows, that of release 0.3.0.
 	Oldest = 8
 	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has

@@ -33,7 +33,7 @@ func Script(kill agents.Kill) *agents.Agent {
 			// Most scripts only look whether their processes exist, and would miss that those are suspended.
 			return c.CheckNotSuspended(ctx, c.CgroupMembers()...)
 		},
-		Validate: validateScript,
+		Validate: validateScript, StopMayHang: true,
 		// The agent may run inside rgmanager, because it only waits for a program, which can be killed.
 		InProcess: agents.Always,
 	}

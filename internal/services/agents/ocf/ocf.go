@@ -44,7 +44,7 @@ func Agent(kill agents.Kill) *agents.Agent {
 		return func(ctx context.Context, c *agents.Call) error { return o.run(ctx, c, word) }
 	}
 	return &agents.Agent{
-		Type:     "ocf",
+		Type: "ocf", StopMayHang: true,
 		Start:    o.start,
 		Stop:     func(ctx context.Context, c *agents.Call) error { return o.stop(ctx, c, kill) },
 		Status:   o.monitor,

@@ -138,8 +138,10 @@ func (m mounter) agent() *agents.Agent {
 	return &agents.Agent{
 		Type:  m.kind,
 		Start: nfs.WithClients(m.Machine, m.start), Stop: m.stop, Status: m.status, Validate: m.validateWithDisks,
-		Parallel: m.parallel,
-		More:     []agents.NamedAction{{Name: accessAction, Do: m.checkAccess}},
+		// A network or cluster file system waits for other machines, which a fencing of this one would not cure.
+		StopMayHang: m.kind == "fs",
+		Parallel:    m.parallel,
+		More:        []agents.NamedAction{{Name: accessAction, Do: m.checkAccess}},
 		// A check reads the mount table; what may hang is done by a program
 		// that is killed or left behind.
 		InProcess: (*agents.Call).IsStatusCheck,

@@ -23,7 +23,9 @@ import (
 // the kernel wherever it knows the answer.
 func LVM(m agents.Machine) *agents.Agent {
 	a := lvmAgent{m}
-	return &agents.Agent{Type: "lvm", Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate}
+	return &agents.Agent{
+		Type: "lvm", Start: a.start, Stop: a.stop, Status: a.status, Validate: a.validate, StopMayHang: true,
+	}
 }
 
 type lvmAgent struct{ agents.Machine }

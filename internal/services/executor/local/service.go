@@ -62,7 +62,6 @@ type Service struct {
 	report            state.ReportMsg
 	reportInFlight    bool
 	checkFailed       bool
-	checkFailedAt     time.Time
 	checkRequested    bool
 	checkDueAt        time.Time
 }

@@ -146,7 +146,7 @@ func TestService_ReportReturned(t *testing.T) {
 	}{{state.ReportCheckFailed, 2, false}, {state.ReportCheckFailed, 1, true}, {state.ReportDone, 2, true}} {
 		s := New("service:web")
 		s.BeginTask(2)
-		s.FailCheck(time.Unix(1, 0), state.ReportMsg{})
+		s.FailCheck(state.ReportMsg{})
 		m := s.SendReport()
 		s.ReportReturned(tc.kind, tc.epoch)
 		if s.ReportInFlight() != tc.inFlight || m.Service != s.Name() || !s.CheckFailed() {

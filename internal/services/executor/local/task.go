@@ -32,9 +32,6 @@ func (s *Service) ReportInFlight() bool { return s.reportInFlight }
 // CheckFailed reports whether a check has failed, and the state does not show it yet.
 func (s *Service) CheckFailed() bool { return s.checkFailed }
 
-// CheckFailedAt returns the time of the last FailCheck.
-func (s *Service) CheckFailedAt() time.Time { return s.checkFailedAt }
-
 // CheckRequested reports whether a check is wanted at once.
 func (s *Service) CheckRequested() bool { return s.checkRequested }
 
@@ -113,10 +110,10 @@ func (s *Service) BeginCheck(now time.Time) bool {
 func (s *Service) EndJob() { s.checkDueAt = time.Time{} }
 
 // FailCheck queues the report of a failed check. It fills in the kind and the epoch.
-func (s *Service) FailCheck(now time.Time, m state.ReportMsg) {
+func (s *Service) FailCheck(m state.ReportMsg) {
 	m.Kind, m.Epoch = state.ReportCheckFailed, s.epoch
 	s.QueueReport(m)
-	s.checkFailed, s.checkFailedAt = true, now
+	s.checkFailed = true
 }
 
 // EndUnreportedCheck takes the result of a check that the cluster cannot be told of.

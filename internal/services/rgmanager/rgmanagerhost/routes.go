@@ -134,8 +134,9 @@ func (h *daemonHost) status(r *http.Request) (any, error) { return h.clusterStat
 func (h *daemonHost) clusterStatus(ctx context.Context) (*api.Status, error) {
 	var st executor.Status
 	var e cluster.Engine
+	var leftOut []api.LeftOutService
 	err := h.whenManaging(ctx, func() error {
-		st, e = h.Core().Report(), h.engine
+		st, e, leftOut = h.Core().Report(), h.engine, h.LeftOut()
 		return nil
 	})
 	if err != nil {
@@ -148,6 +149,7 @@ func (h *daemonHost) clusterStatus(ctx context.Context) (*api.Status, error) {
 		return nil, fmt.Errorf("ask the cluster engine: %w", err)
 	}
 	merged := st.Merge(es, h.d.Conf())
+	merged.LeftOut = leftOut
 	h.addHistory(ctx, merged)
 	return merged, nil
 }
