@@ -29,7 +29,6 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/platform/proc"
 )
 
 // serviceCommands are "haobox service".
@@ -174,7 +173,7 @@ func (o *specOptions) input(c *cli.Context) service.Edit {
 }
 
 // accepts asks the person whether to take an offer, and returns false if offer is nil. An offer is a further change
-// that the node proposes in its result, such as opening a port or adding a health check.
+// that the node proposes in its result, such as opening a port.
 func (sc serviceCommands) accepts(c *cli.Context, offer *service.Offer) bool {
 	return offer != nil && sc.confirm(c, offer.Question) == nil
 }
@@ -207,35 +206,6 @@ func (sc serviceCommands) edit(
 	return result, err
 }
 
-// add adds a service, and proposes a health check unless the person has decided on one.
-func (sc serviceCommands) add(c *cli.Context, in service.Edit) (service.Result, error) {
-	result, err := sc.edit(c, service.Add, in)
-	if err != nil {
-		return result, err
-	}
-	decided := slices.ContainsFunc(in.Settings, func(s service.Setting) bool { return s.Option == "health" })
-	dryRun := in.Check
-	if dryRun || decided {
-		return result, nil
-	}
-	check, err := call(c, sc.connection, service.ProposeCheck, in.Name)
-	if err != nil || check.Offer == nil {
-		return result, err
-	}
-	// --yes does not accept this offer. A health check is added only if a person agrees to it.
-	interactive := proc.IsTerminal(sc.env.Stdin) && !c.Bool("yes") && !c.Bool("json")
-	if !interactive || !sc.accepts(c, check.Offer) {
-		result.ProposedCheck = check.Command
-		sc.progress("To add a health check that the service passes, run: " + check.Command)
-		return result, nil
-	}
-	if _, err := sc.takeOffer(c, in, check.Offer); err != nil {
-		return result, cmdline.Fail("%w; %s was added, but without a health check", err, result.Name)
-	}
-	result.Changed = true
-	return result, nil
-}
-
 // addPostgres is "haobox service add --postgres". If the node offers to open a port and the person agrees, the request
 // is sent a second time, and continues the work.
 func (sc serviceCommands) addPostgres(c *cli.Context, in service.PostgresAddition) (service.Result, error) {
@@ -262,8 +232,9 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 			"they are restored. The service then moves to each other node that may run it, and back, to prove that " +
 			"it works there.\n\nIf a mount point has files and its disk is empty, " +
 			"the command offers to copy them. Run it on the node that has the data." +
-			"\n\nYou can repeat each resource option. Without --health, the command suggests a " +
-			"health check. KEY=VALUE sets a service attribute, such as max_restarts=3, " +
+			"\n\nYou can repeat each resource option. Without --health, the service gets the best standard " +
+			"health check that it passes. If a node cannot stop the service, it is fenced, unless you add " +
+			"hardrecovery=0. KEY=VALUE sets a service attribute, such as max_restarts=3, " +
 			"prefer=service:db or uses=memory=8.\n\nA health check URL without a host, such as " +
 			"http://:8080/ready, means the first IP address of the service.",
 		Flags: slices.Concat([]cli.Flag{&cli.StringFlag{Name: "postgres",
@@ -275,7 +246,7 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 				in := service.PostgresAddition{Edit: options.input(c), Data: c.String("postgres")}
 				return sc.serviceResult(c)(sc.addPostgres(c, in))
 			}
-			return sc.serviceResult(c)(sc.add(c, options.input(c)))
+			return sc.serviceResult(c)(sc.edit(c, service.Add, options.input(c)))
 		}),
 	}
 }

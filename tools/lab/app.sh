@@ -3,7 +3,7 @@
 #
 #   empty_cluster   two nodes without a service
 #   own_app PORT [OPTION...]  two nodes run the service "orders" on n2: the address $APP and a plain systemd unit, which serves
-#                   HTTP on PORT. The options go to "haobox service add", through a shell.
+#                   HTTP on PORT. The options go to "haobox service add", through a shell. Only they give it a health check.
 #                   The file /etc/orders.mode on a node spoils the application there: "error" answers 503, "hang" never answers,
 #                   "slow" listens only 15 s after its start, and "crash" exits 8 s after its start, before it listens.
 #                   The unit orders2 always does the last.
@@ -40,6 +40,7 @@ END
 		printf '[Service]\nRestart=on-failure\nExecStart=/usr/local/bin/orders $1 %s\n' '' >orders.service
 		printf '[Service]\nRestart=on-failure\nExecStart=/usr/local/bin/orders $1 %s\n' crash >orders2.service
 		systemctl daemon-reload"
+	[[ $* == *--health* ]] || set -- "$@" --health none
 	must n1 "haobox service add orders --ip $APP/24 --unit orders ${*:2}"
 	on n1 haobox service move orders n2 >/dev/null 2>&1
 	{ within 30 runs_on n2 && within 30 answers && within 30 is_good; } || wrong "the application has not started on n2"

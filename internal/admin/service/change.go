@@ -70,8 +70,8 @@ func (o Operator) confirmCopy(offers []string) error {
 		plan...)
 }
 
-// Add defines a service, waits until it runs, and tries it on the other nodes. It may be repeated: a service that
-// exists with the same settings is left as it is.
+// Add defines a service, waits until it runs, tries it on the other nodes, and gives it a health check. It may be
+// repeated: a service that exists with the same settings is left as it is.
 func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	spec, err := in.newSpec()
 	if err != nil {
@@ -89,6 +89,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	spec.olderMember = st.OlderMember
 	var added definition
 	change, err := o.change(ctx, spec, o.Options.Check, func(doc *xmldoc.Document) error {
 		err := spec.add(doc, name)
@@ -112,12 +113,15 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	if err != nil && result.Offer == nil { // An error that comes with an offer does not prevent the trial.
 		return result, err
 	}
-	if !change.Changed || in.NoTrial { // A repeated command must not interrupt a service that has clients by now.
-		return result, err
+	// A repeated command must not interrupt a service that has clients by now.
+	if change.Changed && !in.NoTrial {
+		if failure := o.tryOnEachNode(ctx, added, &result); failure != nil {
+			result.Offer = nil // A client would take its success for that of the command.
+			return result, errors.Join(failure, err)
+		}
 	}
-	if failure := o.tryOnEachNode(ctx, added, &result); failure != nil {
-		result.Offer = nil // A client would take its success for that of the command.
-		return result, errors.Join(failure, err)
+	if !spec.ChoosesCheck() {
+		err = errors.Join(err, h.addCheck(ctx, in, &result))
 	}
 	return result, err
 }

@@ -93,7 +93,8 @@ type Result struct {
 	// Unhealthy says why a started service does not serve, such as "cannot be reached on n1: ...". Only a change of
 	// the configuration that is not to blame for it succeeds with that.
 	Unhealthy string `json:"unhealthy,omitempty"`
-	// ProposedCheck is the command that gives a new service a health check which it passes.
+	// ProposedCheck is the command that gives the service a health check which it passes. It is empty if the service
+	// has got that check.
 	ProposedCheck string `json:"proposed_check,omitempty"`
 	// Trials say how a new service has done on each node that may run it. There are none if it has only one.
 	Trials []Trial `json:"trials,omitempty"`

@@ -140,13 +140,27 @@ func setAttrs(e *xmldoc.Element, attrs []xmldoc.Attr) {
 // errExists means that a service has the name already, and is not as a Spec says.
 var errExists = errors.New("already exists, with different settings")
 
+// create appends an empty service that fails over if its node cannot stop it. The defaults of cluster.conf are those
+// of RHEL 6, under which it would wait for a person. What the administrator has set in <resource-defaults> counts.
+func (s *Spec) create(doc *xmldoc.Document, name string) definition {
+	rm := doc.Root.Ensure("rm")
+	e := rm.Append(xmldoc.NewElement("service", "name", name))
+	attrs := []xmldoc.Attr{{Name: resource.AttrHardRecovery, Value: "1"}}
+	if !s.olderMember {
+		timeout := strconv.Itoa(resource.UsualStopTimeout)
+		attrs = append(attrs, xmldoc.Attr{Name: resource.AttrStopTimeout, Value: timeout})
+	}
+	defaults := rm.Child("resource-defaults").Child("service")
+	setAttrs(e, slices.DeleteFunc(attrs, func(a xmldoc.Attr) bool { return defaults.Has(a.Name) }))
+	return definition{doc, e}
+}
+
 // add puts a new service into a document. If the service exists, add succeeds only if the Spec changes nothing. It
 // finds that out by trying the edit, so the caller must discard the document after an error.
 func (s *Spec) add(doc *xmldoc.Document, name string) error {
 	d, err := find(doc, name)
 	if err != nil { // There is no such service yet.
-		rm := doc.Root.Ensure("rm")
-		return s.edit(definition{doc, rm.Append(xmldoc.NewElement("service", "name", name))})
+		return s.edit(s.create(doc, name))
 	}
 	before := string(doc.Bytes())
 	if s.edit(d) != nil || string(doc.Bytes()) != before {

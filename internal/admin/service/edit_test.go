@@ -54,6 +54,7 @@ func edited(t *testing.T, rm, command, line string) string {
 		return err.Error()
 	}
 	text := regexp.MustCompile(`>\s+<`).ReplaceAllString(string(doc.Bytes()), "><")
+	text = strings.ReplaceAll(text, ` hardrecovery="1" stop_timeout="90"`, "") // TestAdd_FailsOver has those.
 	return strings.NewReplacer(nodes, "", "<rm>", "", "</rm>", "", "<rm/>", "", "</cluster>", "").Replace(text)
 }
 
@@ -130,5 +131,38 @@ func TestEdit(t *testing.T) {
 				t.Error(diff)
 			}
 		})
+	}
+}
+
+// A new service is given up by a node that cannot stop it, unless the administrator has decided otherwise.
+func TestAdd_FailsOver(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		rm, line    string
+		older, hard bool
+		timeout     int
+	}{
+		"by default":             {hard: true, timeout: 90},
+		"its own settings":       {line: "attr hardrecovery=0 attr stop_timeout=10m", timeout: 600},
+		"beside an older member": {older: true, hard: true},
+		"it exists":              {rm: `<service name="shop"><script name="a" file="/a"/></service>`},
+		"the defaults of the file": {
+			rm: `<resource-defaults><service hardrecovery="0" stop_timeout="5"/></resource-defaults>`, timeout: 5},
+	} {
+		doc, err := xmldoc.Parse("", []byte(nodes+"<rm>"+c.rm+"</rm></cluster>"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		s, err := specOf("script /a " + c.line)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s.olderMember = c.older
+		if err := s.add(doc, "shop"); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		if got := s.edited.settings(); got.HardRecovery != c.hard || got.StopTimeout != c.timeout {
+			t.Errorf("%s: hardrecovery is %v, and stop_timeout %d", name, got.HardRecovery, got.StopTimeout)
+		}
 	}
 }

@@ -99,6 +99,7 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 		return Result{}, errors.New(`the nodes have no key to share the database's password with; ` +
 			`run "haobox security key" first`)
 	}
+	spec.olderMember = st.OlderMember
 	exists := st.Service(a.id()) != nil
 	if err := a.openServer(ctx, exists); err != nil {
 		return Result{}, err
@@ -240,8 +241,8 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	if _, err := find(doc, a.id()); err == nil {
 		return fmt.Errorf("%s %w; choose another name", a.name, errExists)
 	}
-	rm := doc.Root.Ensure("rm")
-	clone := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name+cloneSuffix, "copies", "all"))}
+	clone := a.spec.create(doc, a.name+cloneSuffix)
+	clone.elem.SetAttr("copies", "all")
 	server := xmldoc.NewElement("postgres", "name", clone.freeName("postgres", a.name), "data", a.data)
 	for _, p := range a.server.Params {
 		server.SetAttr(p.Name, p.Value)
@@ -258,7 +259,7 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	server.SetAttr("rebuild", "1")
 	clone.elem.Append(server)
 
-	role := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name))}
+	role := a.spec.create(doc, a.name)
 	role.elem.SetAttr(resource.AttrRecovery, string(resource.RecoverRelocate))
 	if err := a.spec.edit(role); err != nil {
 		return err

@@ -1,4 +1,4 @@
-// This file proposes a health check for a service that has none.
+// This file finds a health check for a service that has none.
 
 package service
 
@@ -114,6 +114,31 @@ type ProposedCheck struct {
 	Command string `json:"command,omitempty"`
 }
 
+// addCheck gives the service of an Add the best health check that it passes, so that it is recovered if it hangs. If
+// the service was there before, somebody may have removed its check, so addCheck only names the command.
+func (h Handlers) addCheck(ctx context.Context, in Edit, result *Result) error {
+	o := h.editor(ctx, in)
+	check, err := h.ProposeCheck(ctx, in.Name)
+	if err != nil || check.Offer == nil {
+		return err
+	}
+	if !result.Changed {
+		result.ProposedCheck = check.Command
+		o.Progress("It has no health check, so it is not recovered if it hangs. To add one, run: " + check.Command)
+		return nil
+	}
+	o.Progress("adding a health check that it passes: " + check.Command)
+	in.Service, in.Settings, in.Force = check.Offer.Service, check.Offer.Settings, false
+	in.NoFirewall = true // Add has dealt with the ports.
+	if _, err := h.Set(ctx, in); err != nil {
+		// The service runs, as does one that no check fits.
+		result.ProposedCheck = check.Command
+		o.Progress(fmt.Sprintf("warning: %s has no health check, so it is not recovered if it hangs: %v",
+			result.Name, err))
+	}
+	return ctx.Err()
+}
+
 // ProposeCheck tries the ports of a service without a health check, and proposes one. It changes nothing.
 func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck, err error) {
 	o := h.operator(ctx, Request{})
@@ -145,9 +170,9 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 		// A dry run of the change tries the check on the node where it would run.
 		_, err = o.change(ctx, spec, checkOnly, (&revision{spec: spec, service: s}).edit)
 	}
-	o.Progress(fmt.Sprintf("%s listens on port %s. It has no health check, so it is not recovered if it hangs.",
-		in.Service, portList(s.Health.Ports)))
 	if err != nil {
+		o.Progress(fmt.Sprintf("%s listens on port %s. It has no health check, so it is not recovered if it hangs.",
+			in.Service, portList(s.Health.Ports)))
 		o.Progress(fmt.Sprintf(`No standard check fits it; give "haobox service set %s" `+
 			"the option --health URL or --health-command COMMAND.", in.Service))
 		return out, ctx.Err() // To find no check is not an error, unless the search was interrupted.

@@ -20,6 +20,8 @@ import (
 // Spec is what a person has said about a service. Its methods take the words of the command line, and refuse those
 // that are wrong in any cluster. In every list of attributes, an empty value removes the attribute.
 type Spec struct {
+	// olderMember says that a member runs release 0.4 or older, which refuses a file with stop_timeout.
+	olderMember bool
 	// attrs are those of the service itself.
 	attrs []xmldoc.Attr
 	// lists are the resources of options such as --ip and --fs. They replace all resources of their types.

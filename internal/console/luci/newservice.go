@@ -33,7 +33,7 @@ func (r servicePages) newServiceForm() *serviceForm {
 				"A unit is stopped and disabled on all nodes, because the cluster starts it from now on.",
 				r.sharedFields()...),
 			r.postgresSection(),
-			topicSection(service.TopicHealth, "Without one, the service is not recovered if it hangs."),
+			topicSection(service.TopicHealth, "By default, the service gets a standard check that it passes."),
 			topicSection(service.TopicPlacement, "By default, the service may run on any node.",
 				append(r.domainFields(), field{Name: "attributes", Label: "Other Attributes", Advanced: true,
 					Help: "For example, max_restarts=3 priority=1."})...),

@@ -121,7 +121,8 @@ func TestNewService_Shared(t *testing.T) {
 		click("Add and Start").marks("domain", "Either").marks("resource", "'flie'").marks("wait", "at least 1")
 	b.fill("Preferred Nodes", "", "Other Resources", "", "Time Limit (seconds)", "300",
 		"Do Not Try It on the Other Nodes", "on").click("Add and Start").sees("shop is running on")
-	n.has(t, `<service name="shop" recovery="relocate" domain="dom">`, `<script ref="db"/>`)
+	n.has(t, `<service name="shop" hardrecovery="1" stop_timeout="90" recovery="relocate" domain="dom">`,
+		`<script ref="db"/>`)
 }
 
 func TestQuorumDevice_Page(t *testing.T) {

@@ -67,6 +67,8 @@ var knownParams = []field{
 		Help: "It runs only on a node that has no other service."},
 	{Attr: "domain", Label: "Failover Domain"},
 	{Attr: resource.AttrRecovery, Label: "Recovery Policy", Options: recoveryPolicies},
+	{Attr: resource.AttrHardRecovery, Label: "Fence Its Node if Its Stop Fails", Kind: checkbox, Advanced: true},
+	{Attr: resource.AttrStopTimeout, Label: "Seconds After Which a Stop That Hangs Has Failed", Advanced: true},
 	{Attr: "copies", Label: "Clone", Help: cloneHelp},
 	{Attr: resource.AttrOpenPorts, Label: "Ports to Open in firewalld",
 		Help: "Such as 80,443,53/udp. Every node that may run it opens them for its addresses."},
