@@ -202,12 +202,16 @@ func outcomes(c *config.Config, d *resource.Domain, n *resource.Node, s *Service
 			"what was started is stopped again, and it is tried on the other nodes"+candidatesText(s)+
 				"; if none can, it stays stopped until the membership changes")
 	}
-	if n.Service().HardRecovery && !hasOneNode(s) {
+	const failed = "it is marked failed and is not started again until you run 'haobox service start' or its node " +
+		"is fenced"
+	switch {
+	case !n.Service().HardRecovery:
+		add("it does not stop", failed)
+	case hasOneNode(s):
+		add("it does not stop", "hardrecovery has no other node to turn to, so "+failed)
+	default:
 		add("it does not stop",
 			"its node is fenced (hardrecovery), if another node can take over; otherwise it is marked failed")
-	} else {
-		add("it does not stop",
-			"it is marked failed and is not started again until you run 'haobox service start' or its node is fenced")
 	}
 	add("its node fails", nodeFailure(c, s))
 	out = append(out, losses...)
