@@ -22,13 +22,19 @@ import (
 // When A has heard nothing from S for the longer state.SuccessorLimit, it may dismiss S without its consent. A "round"
 // is the moment at which the nodes send their routine messages together. To "greet" is to send a new mark at once.
 
-// heartbeatEvery is how often a successor asks for a renewal. Our choice: the answer comes at once, so at least 9 s of
-// the 15 s lease are left to prove that a node is off. With a longer pause, more proofs would come too late for an
+// heartbeatEvery is how often a successor asks for a renewal. Our choice: the answer comes at once, so at least 15 s of
+// the 21 s lease are left to prove that a node is off. With a longer pause, more proofs would come too late for an
 // early takeover.
 const heartbeatEvery = cluster.RoundEvery
 
 // promptEchoSince is the first version of the protocol in which an appointer echoes a new mark at once.
 const promptEchoSince = 9
+
+// Before the version longLeaseSince, an appointer may dismiss its successor after 17 s, so only shortLease counts.
+const (
+	longLeaseSince = 10
+	shortLease     = 15 * time.Second
+)
 
 // leases are those that this process holds as a successor, and those that it has granted as an appointer.
 //
@@ -206,14 +212,22 @@ func (ls *leases) noteProof(p MemberProvenOff) {
 		ls.log(platform.LevelWarning, "",
 			"%s is off, but has not renewed this node's takeover lease for %v; "+
 				"its services must wait for the token timeout", ls.st.NodeName(p.Node),
-			phrase.Duration(state.SuccessorLease))
+			phrase.Duration(ls.length()))
 	}
 }
 
 // leased reports whether the proof that an owner is off arrived while this node had a lease from that owner. If so,
 // the owner cannot have dismissed this node before it went off, and the appointment is still valid.
 func (ls *leases) leased(owner cluster.NodeID) bool {
-	return ls.provenAt[owner].Before(ls.until[owner])
+	return ls.provenAt[owner].Before(ls.until[owner].Add(ls.length() - state.SuccessorLease))
+}
+
+// length returns how much of state.SuccessorLease all appointers honour.
+func (ls *leases) length() time.Duration {
+	if ls.st.Version < longLeaseSince {
+		return shortLease
+	}
+	return state.SuccessorLease
 }
 
 // dismissibleAt returns when the lease of a service's successor has certainly run out.

@@ -18,8 +18,20 @@ func TestLease_IsRenewed(t *testing.T) {
 	r.want("2: start web")
 }
 
-// proofTime is how long the proof may take, whenever the owner goes off.
-const proofTime = 9 * time.Second
+// TestLease_IsShorterBesideAnOlderRelease: its appointer dismisses a successor sooner.
+func TestLease_IsShorterBesideAnOlderRelease(t *testing.T) {
+	t.Parallel()
+	ls := withSuccessor(t, 3).proc(2).leases
+	ls.provenAt[1] = ls.until[1].Add(shortLease - state.SuccessorLease)
+	for version, want := range map[uint8]bool{longLeaseSince - 1: false, longLeaseSince: true} {
+		if ls.st.Version = version; ls.leased(1) != want {
+			t.Errorf("with version %d, a proof after %v counts: %v", version, shortLease, !want)
+		}
+	}
+}
+
+// proofTime is how long the proof may take, whenever the owner fails: the token timeout, and a logoff.
+const proofTime = 14 * time.Second
 
 // leaseLeft returns the shortest time that is left of the lease of a node from node 1, during the next minute.
 func (r *rig) leaseLeft(successor cluster.NodeID) time.Duration {
@@ -108,7 +120,7 @@ func TestProof_SuccessorWithoutLease(t *testing.T) {
 	r.logOff(1)
 	r.wait(time.Second)
 	r.want()
-	r.wantLog(1, "2: n1 is off, but has not renewed this node's takeover lease for 15 s")
+	r.wantLog(1, "2: n1 is off, but has not renewed this node's takeover lease for 21 s")
 }
 
 // The lease counts from the successor's heartbeat, however late the answer arrives.

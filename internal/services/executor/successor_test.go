@@ -293,7 +293,7 @@ func TestSuccessor_ClaimOfAnEarlierLife(t *testing.T) {
 
 func TestSuccessor_HintAfterAWhile(t *testing.T) {
 	t.Parallel()
-	const hint = "3: Service service:web is waiting for its successor n2 to answer, for up to 17 s"
+	const hint = "3: Service service:web is waiting for its successor n2 to answer, for up to 23 s"
 	r := toldToStart(t)
 	r.wait(successorPatience - 1)
 	r.wantLog(0, hint)

@@ -172,8 +172,9 @@ func (su *Successors) MayHaveSuccessor(r *Record) bool {
 
 const (
 	// SuccessorLease is how long a successor may use its appointment after it has sent a heartbeat that the appointer
-	// has echoed. Our choice: less than the 22 s that corosync needs with cman's default token.
-	SuccessorLease = 15 * time.Second
+	// has echoed. Our choice: the 6 s until the next one, cman's default token timeout, and 5 s to switch a node off
+	// that hangs.
+	SuccessorLease = 21 * time.Second
 	// SuccessorLimit is how long a service waits for a successor that is silent, from the last heartbeat
 	// that the appointer has heard. Our choice: SuccessorLease, and 2 s for clocks that differ in speed.
 	SuccessorLimit = SuccessorLease + 2*time.Second
