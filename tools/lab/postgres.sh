@@ -31,7 +31,7 @@ append() { on "$1" sh -c "tee -a ${CONF:-/etc/postgresql/*/main}/$2" >/dev/null;
 # admit_client NODE lets the writer in.
 admit_client() { append "$1" pg_hba.conf <<<"host all postgres $NET.200/32 trust"; }
 
-# unreplicated N [DATA]: a cluster of N nodes without services or a key. Only n1 has a database, which is running.
+# unreplicated N [DATA]: a cluster of N nodes without services. Only n1 has a database, which is running.
 # SETTINGS has lines for postgresql.conf.
 unreplicated() {
 	local n
