@@ -108,7 +108,8 @@ func TestAnotherVersion(t *testing.T) {
 		t.Errorf("rgmanager ended with %v, want exit status 1", err)
 	}
 	want = append(want,
-		"the state of the group: incompatible version of rgmanager: it has version 11, and this one supports 8 to 10; "+
+		"the state of the group: incompatible version of rgmanager: it has version 11, "+
+			"and this one supports 8 to 10; "+
 			"rgmanager is exiting: install the same haobox release as on the other nodes, "+
 			"or stop rgmanager there first")
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {

@@ -241,8 +241,9 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 	if _, err := find(doc, a.id()); err == nil {
 		return fmt.Errorf("%s %w; choose another name", a.name, errExists)
 	}
-	clone := a.spec.create(doc, a.name+cloneSuffix)
-	clone.elem.SetAttr("copies", "all")
+	// Only the role needs hardrecovery. An instance that is not promoted holds up no failover if it cannot stop.
+	rm := doc.Root.Ensure("rm")
+	clone := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name+cloneSuffix, "copies", "all"))}
 	server := xmldoc.NewElement("postgres", "name", clone.freeName("postgres", a.name), "data", a.data)
 	for _, p := range a.server.Params {
 		server.SetAttr(p.Name, p.Value)
