@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/fencing/agentproto"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -37,11 +36,11 @@ func (r *Run) raceArgs(d config.Device) (args Secret) {
 		return nil
 	}
 	add := func(option string, on bool) { args = fmt.Appendf(args, "%s=%d\n", option, phrase.Bit(on)) }
-	args = fmt.Appendf(args, "%s=%s\n", agentproto.RaceGuest, GuestOf(r.conf, own[i]).Plug)
-	add(agentproto.RaceFlags, contest.Flags)
-	add(agentproto.TestFlag, r.opt.TestFlag)
+	args = fmt.Appendf(args, "race_guest=%s\n", GuestOf(r.conf, own[i]).Plug)
+	add("race_flags", contest.Flags)
+	add("test_flag", r.opt.TestFlag)
 	if contest.Ranked {
-		add(agentproto.RaceYields, contest.Yields)
+		add("race_yields", contest.Yields)
 	}
 	return args
 }

@@ -35,7 +35,8 @@ func (r *run) tryFlag(ctx context.Context) {
 		return // It could not be logged off again.
 	}
 	r.report.addEvidence(idleLogoff, a.is(codeNotActive), "it answers %v after %.3f s", a, seconds(a.took))
-	if a, granted = r.ask(ctx, logOn, flagGuest); !granted {
+	a, granted = r.ask(ctx, logOn, flagGuest)
+	if !granted {
 		return
 	}
 	cameUp := a.Return == 0 && r.awaitFlag(ctx, flag, false)
@@ -47,7 +48,8 @@ func (r *run) tryFlag(ctx context.Context) {
 		r.report.addEvidence(secondLogon, a.is(codeAlreadyActive), "it answers %v", a)
 	}
 	r.ask(ctx, logOff)
-	switch a, _ = r.ask(ctx, logOn); {
+	a, _ = r.ask(ctx, logOn)
+	switch {
 	case a.Return != 0:
 		r.report.addEvidence(pendingLogoff, a.is(codeLogoffPending), "it answers %v", a)
 	case r.awaitFlag(ctx, flag, false):
