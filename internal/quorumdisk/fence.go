@@ -139,7 +139,7 @@ func (c *Core) CheckFence(id int) error {
 		err = errNoBlock
 	case d.blocks[id-1].Watchdog == 0:
 		return errNoRenewals
-	case c.now.Mono < c.victims[id].evidence.exemptUntil && !c.inMaintenance():
+	case c.staysExempt(id):
 		err = errExempt
 	default:
 		return nil

@@ -55,6 +55,13 @@ func (e *evidence) noteExemption(now time.Duration, b *FenceBlock) {
 	e.exemptUntil = until
 }
 
+// staysExempt reports whether a node's exemption outlasts maintenance mode, because it has stopped writing its block.
+// One that still writes hears of the mode's end within a few cycles, which is no fault.
+func (c *Core) staysExempt(id int) bool {
+	e := &c.victims[id].evidence
+	return !c.inMaintenance() && c.now.Mono < e.exemptUntil && c.now.Mono-e.aliveAt > c.cfg.evictionTimeout()
+}
+
 // NotExempt returns the members that their watchdogs would reset if they lost both the disk and quorum, as far as
 // this node can tell. Soon after maintenance mode has begun, there are none.
 func (c *Core) NotExempt() (nodes Mask) {

@@ -63,15 +63,19 @@ func TestDiskMaintenance_EndsOnOneSide(t *testing.T) {
 		fencer, victim := p.Nodes[0], p.Nodes[1]
 		p.maintain(5 * time.Minute)
 		fencer.Daemon().SetMaintenance(0)
-		if fencer.Daemon().Core().CheckFence(2) == nil {
-			p.fail("a node that is exempt is said to be fenceable")
+		if err := fencer.Daemon().Core().CheckFence(2); err != nil {
+			p.fail("the moment in which the mode ends counts as a fault: %v", err)
 		}
 		if hears {
 			victim.Daemon().SetMaintenance(0)
 			p.Run(3 * time.Second)
 		}
-		p.Sim.Partition([]cluster.NodeID{victim.ID})
 		victim.Port.SetPath(disksim.PathHangs)
+		p.Run(7 * time.Second)
+		if err := fencer.Daemon().Core().CheckFence(2); (err == nil) != hears {
+			p.fail("it has heard of the end: %v; the check of its fencing says: %v", hears, err)
+		}
+		p.Sim.Partition([]cluster.NodeID{victim.ID})
 		for at := 15 * time.Second; at < want; at += 5 * time.Second {
 			p.Sim.After(at, func() { fencer.Fence(victim.Member) })
 		}
