@@ -17,7 +17,8 @@ import (
 const (
 	// flagsSince is the first version of the protocol with flag guests.
 	flagsSince = 6
-	// flagTestEvery is how old a test may be when a new proof arrives. Our choice: guests are seldom defined or deleted.
+	// flagTestEvery is how old a test may be when a new proof arrives. Our choice: guests are seldom defined or
+	// deleted.
 	flagTestEvery = time.Hour
 	// maxFlagTests is how often a test without a result is tried, flagTestPause apart, before the next proof. Our
 	// choices: an order keeps the flag up for 90 s.

@@ -13,8 +13,8 @@ const (
 	// long enough for SMAPI to restart.
 	maxSwitchOns  = 10
 	switchOnPause = 30 * time.Second
-	// LogonLife is how long a logon stays owed without a daemon that works on it. After that, a person may have decided
-	// what becomes of the node.
+	// LogonLife is how long a logon stays owed without a daemon that works on it. After that, a person may have
+	// decided what becomes of the node.
 	LogonLife = 2 * maxSwitchOns * switchOnPause
 )
 

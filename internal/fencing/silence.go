@@ -11,8 +11,8 @@ import (
 
 // Unless a hypervisor reports it, the first sign of a failure is that a member misses heartbeats. That member becomes
 // a "suspect", and a "probe" asks its fence devices for its power status. The answer "off" lets its services be taken
-// over before corosync's token timeout (early.go), and "on" changes nothing. A silent node may only be paused, so it is
-// not switched off before that timeout has ended (timeout.go).
+// over before corosync's token timeout (early.go), and "on" changes nothing. A silent node may only be paused, so it
+// is not switched off before that timeout has ended (timeout.go).
 //
 // A "proof" is the last test of a node's fence devices. A "voter" is a program that reports failed nodes.
 
@@ -22,8 +22,8 @@ const (
 	// off seconds later, and six probes cover a token timeout of 10 s.
 	maxProbes  = 6
 	probePause = 250 * time.Millisecond
-	// quickProbes are added, without a doubling, when another node is switching the suspect off. Our choice: they cover
-	// a logoff of 6 s.
+	// quickProbes are added, without a doubling, when another node is switching the suspect off. Our choice: they
+	// cover a logoff of 6 s.
 	quickProbes = 8
 	// silenceBudget is how many probes of silent members this node makes in budgetPeriod. Our choice: a hypervisor
 	// that pauses its guests all the time is overloaded already.

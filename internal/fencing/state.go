@@ -178,8 +178,8 @@ type nodeRecord struct {
 	How api.FenceHow `cbor:"5,keyasint,omitempty"`
 	// EndedAt is when the last victim ended, by the clock of the command's sender. It is zero with api.HowNone.
 	EndedAt time.Time `cbor:"6,keyasint,omitzero"`
-	// LogonOwed says that fencing has left the node off, and has yet to switch it on. kindLogonDone and a new daemon of
-	// the node clear it.
+	// LogonOwed says that fencing has left the node off, and has yet to switch it on. kindLogonDone and a new daemon
+	// of the node clear it.
 	LogonOwed bool `cbor:"100,keyasint,omitempty" since:"6"`
 }
 

@@ -25,8 +25,8 @@ const (
 	// agentLead is how long before its order the agent starts. Our choice: five calls to z/VM. The side that is to win
 	// a fence race starts twice as early.
 	agentLead = 3 * time.Second
-	// witnessEvery is the time between two questions to the other nodes, and witnessLife how long an answer counts from
-	// its question on. Our choices.
+	// witnessEvery is the time between two questions to the other nodes, and witnessLife how long an answer counts
+	// from its question on. Our choices.
 	witnessEvery, witnessLife = 500 * time.Millisecond, 2 * time.Second
 )
 
@@ -81,8 +81,8 @@ func (ef *earlyFencer) silenceLimit(id cluster.NodeID) time.Duration {
 	return ef.cfg.Token + ef.configuredNode(id).Delay + silenceMargin
 }
 
-// fencesAtTimeout reports whether some node may fence a suspect before corosync has dropped it. A delay after a failure
-// is meant to leave time for a dump, and the one after a join is not over before the change is complete.
+// fencesAtTimeout reports whether some node may fence a suspect before corosync has dropped it. A delay after a
+// failure is meant to leave time for a dump, and the one after a join is not over before the change is complete.
 func (ef *earlyFencer) fencesAtTimeout(s *suspect) bool {
 	isSettled := !ef.state.JoinPending && len(ef.state.Victims) == 0
 	if !s.silent || ef.cfg.PostFailDelay != 0 || !isSettled {
@@ -227,8 +227,8 @@ func (ef *earlyFencer) timeoutEnded(s *suspect, r Result) {
 	}
 }
 
-// leaveTimeout ends the attempt at a suspect whose ring has ended. One that only waits for the effect of its order goes
-// on, so that the regular fencing need not begin anew.
+// leaveTimeout ends the attempt at a suspect whose ring has ended. One that only waits for the effect of its order
+// goes on, so that the regular fencing need not begin anew.
 func (ef *earlyFencer) leaveTimeout(s *suspect) {
 	t := &s.timeout
 	if t.run == 0 || !t.ordered || t.awaitsPermit {

@@ -88,7 +88,8 @@ func TestTimeout_OrderGoesOutWhenTheTokenEnds(t *testing.T) {
 	r.wantNodes(1, "member member proven")
 }
 
-// TestTimeout_NeedsWitnesses: if the third node still hears both, only a link has failed, and each would fence the other.
+// TestTimeout_NeedsWitnesses: if the third node still hears both, only a link has failed, and each would fence the
+// other.
 func TestTimeout_NeedsWitnesses(t *testing.T) {
 	t.Parallel()
 	for name, r := range map[string]*rig{"none": readyToOrder(t, 0), "an old one": readyToOrder(t, 1)} {

@@ -157,6 +157,7 @@ func (s *story) slowDown() {
 		if strings.Contains(effect, "%v") {
 			effect = fmt.Sprintf(effect, delay())
 		}
-		s.addFault(fmt.Sprintf("%sprobability=0.%d,do=%s", functions[w.rng.IntN(len(functions))], 1+w.rng.IntN(6), effect))
+		function := functions[w.rng.IntN(len(functions))]
+		s.addFault(fmt.Sprintf("%sprobability=0.%d,do=%s", function, 1+w.rng.IntN(6), effect))
 	}
 }

@@ -16,8 +16,8 @@ import (
 // missedHeartbeats is how long after a fault fenced finds a heartbeat overdue, at the earliest.
 const missedHeartbeats = 2 * fenced.HeartbeatPoll
 
-// seesHeartbeats reports whether the fence daemons of a run notice silence. In a Story with many random faults, they do
-// not.
+// seesHeartbeats reports whether the fence daemons of a run notice silence. In a Story with many random faults, they
+// do not.
 func (w *world) seesHeartbeats() bool {
 	return w.cfg.Fencing && (w.story == nil || w.story.Contest != NoContest)
 }

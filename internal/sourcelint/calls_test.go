@@ -30,7 +30,7 @@ var hostNameReaders = map[string]string{
 	"internal/console/luci/lucihost":                  "luci's URL",
 	"internal/cluster/trust/identity":                 "the name in a certificate",
 	"internal/console/ricci/server/riccihost/node.go": "ricci's greeting has the host name",
-	"internal/hypervisor/zvm/pacemaker.go":            "Pacemaker has no cluster.conf, and the guest is looked for first",
+	"internal/hypervisor/zvm/pacemaker.go":            "Pacemaker has no cluster.conf; the guest comes first",
 	"internal/ksys":                                   "the nodes are those of PowerHA",
 	"internal/services/agents/proof.go":               "an agent that runs without a cluster manager",
 	"internal/services/agents/storage":                "the name of a test file",

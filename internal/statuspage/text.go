@@ -235,7 +235,8 @@ func (p *Page) Text(v View) string {
 		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) api.Level {
 			return p.Nodes[i].Level
 		})
-		lines := slices.Concat(p.Losses(), p.SystemLosses(), p.RaceLines(), p.NeverRanLines(), p.DrillLines(v), []string{""})
+		lines := slices.Concat(p.Losses(), p.SystemLosses(), p.RaceLines(), p.NeverRanLines(), p.DrillLines(v),
+			[]string{""})
 		b.WriteString("\n" + strings.Join(lines, "\n"))
 	}
 	if len(p.Services) > 0 {

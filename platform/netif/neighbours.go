@@ -280,7 +280,8 @@ func ForgetNeighbour(a netip.Addr) error {
 		return err
 	}
 	defer n.Close()
-	// The library sends the padding of its request as it finds it on the stack, and the strict check refuses all but 0.
+	// The library sends the padding of its request as it finds it on the stack, and the strict check refuses all but
+	// 0.
 	_ = n.h.SetStrictCheck(false)
 	all, err := dump(func() ([]netlink.Neigh, error) { return n.h.NeighList(0, family(netip.PrefixFrom(a, 0))) })
 	if err != nil {

@@ -32,8 +32,8 @@ func TestFence(t *testing.T) {
 		// did is the beginning of node.did if it ends with a blank.
 		did, state, log string
 	}{
-		{name: "it is off before it is on again, which is tried anew", setup: setup{other: twoDevices, exits: exits{"on": "1"}},
-			did: "off off OK on on on FAILED", state: "off",
+		{name: "it is off before it is on again, which is tried anew",
+			setup: setup{other: twoDevices, exits: exits{"on": "1"}}, did: "off off OK on on on FAILED", state: "off",
 			log: "WARN fence n2 dev 0.1: the node is off, but was not switched on"},
 		{name: "without a method it is tried again", did: "FAILED FAILED ", state: "victim"},
 		{name: "a node never fences itself", state: "victim", log: "ERROR fence n1.x failed",
@@ -303,7 +303,8 @@ func TestPermit_IsAnswered(t *testing.T) {
 		n.sim.Crash(2)
 		n.sim.Run(5 * time.Minute)
 		var got []bool
-		n.AskPermit(api.PermitRequest{Ticket: n.ticket(n.attempts[0])}, func(granted bool) { got = append(got, granted) })
+		request := api.PermitRequest{Ticket: n.ticket(n.attempts[0])}
+		n.AskPermit(request, func(granted bool) { got = append(got, granted) })
 		end(n)
 		n.sim.Run(time.Minute)
 		if !slices.Equal(got, []bool{name == "granted"}) {

@@ -23,8 +23,8 @@ const (
 // flagCheckLimit bounds both. Our choice: a logon and a logoff of the default power_timeout each.
 const flagCheckLimit = 40 * time.Second
 
-// FlagOf returns the user ID of the flag guest that belongs to a guest. A user ID has only 8 characters, and the agents
-// log this one off, so it is a hash that no site would choose for a guest of its own.
+// FlagOf returns the user ID of the flag guest that belongs to a guest. A user ID has only 8 characters, and the
+// agents log this one off, so it is a hash that no site would choose for a guest of its own.
 func FlagOf(guest string) string {
 	sum := sha256.Sum256([]byte(strings.ToUpper(guest)))
 	return fmt.Sprintf("HF%X", sum[:3])
@@ -47,8 +47,8 @@ type flagCheck struct {
 
 func newFlagCheck(p Plan, ledger Ledger) *flagCheck {
 	return &flagCheck{
-		rounds: rounds{limit: p.CallLimit}, plan: p, ledger: ledger, mine: FlagOf(p.Race.Self), theirs: FlagOf(p.Guest),
-		proven: p.Action == lowerFlag,
+		rounds: rounds{limit: p.CallLimit}, plan: p, ledger: ledger,
+		mine: FlagOf(p.Race.Self), theirs: FlagOf(p.Guest), proven: p.Action == lowerFlag,
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"github.com/haobox/haobox/internal/hypervisor/zvm/smapi"
 )
 
-// AskPermit is the Function of a Call that goes to fenced, and not to z/VM. Its Answer has an Err unless fenced permits
-// one order, and that is an [agentproto.FaultError].
+// AskPermit is the Function of a Call that goes to fenced, and not to z/VM. Its Answer has an Err unless fenced
+// permits one order, and that is an [agentproto.FaultError].
 const AskPermit = "permit"
 
 const (

@@ -35,6 +35,7 @@ func (s raceScript) play() string {
 		smapi.ImageDeactivate + theirs: "break", smapi.ImageDeactivate + "N1": "order",
 	}
 	var did []string
+	permitTakes := s.permitTakes // Only the first permit is slow.
 	operation, end := NewOperation(p, ledger), w.now.Add(time.Minute)
 	var answers []*Answer
 	for acts := operation.Step(w.now, nil); acts.Done == nil && w.now.Before(end); {
@@ -42,7 +43,7 @@ func (s raceScript) play() string {
 			a := &Answer{ID: call.ID}
 			switch word, left := words[call.Function+call.Target], looks[call.Target]; {
 			case call.Function == AskPermit:
-				w.now, s.permitTakes = w.now.Add(s.permitTakes), 0
+				w.now, permitTakes = w.now.Add(permitTakes), 0
 			case word == "order" && s.refusesOrders:
 				a.Return, a.Reason = codeNotInAuthlist.ret, codeNotInAuthlist.reason
 				did = append(did, word)
@@ -81,9 +82,13 @@ func TestRace_Conditions(t *testing.T) {
 			raceScript{mine: "on", theirs: "off", refusesOrders: true, note: noteOrdered}, "raise order"},
 		"the other flag may have been read before this one was up": {
 			raceScript{mine: "on", theirs: "off on"}, "raise"},
-		"a tie":                         {raceScript{mine: "on", theirs: "on", yields: true}, "raise lower"},
-		"a tie after an order":          {raceScript{mine: "on", theirs: "on", yields: true, note: noteOrdered}, "raise"},
-		"a second tie":                  {raceScript{mine: "on", theirs: "on", yields: true, note: noteYielded}, "raise"},
+		"a tie": {raceScript{mine: "on", theirs: "on", yields: true}, "raise lower"},
+		"a tie after an order": {
+			raceScript{mine: "on", theirs: "on", yields: true, note: noteOrdered}, "raise",
+		},
+		"a second tie": {
+			raceScript{mine: "on", theirs: "on", yields: true, note: noteYielded}, "raise",
+		},
 		"a flag that may still go down": {raceScript{mine: "on", theirs: "off", note: noteLowering}, ""},
 		"both have broken the other's flag": {
 			raceScript{mine: "on on off", theirs: "on off", note: noteBroke}, ""},

@@ -1,5 +1,5 @@
-// This file does for Pacemaker what fenced does around its agents. Pacemaker tells an agent nothing about a fence race,
-// and never logs a guest on that a reboot has left off.
+// This file does for Pacemaker what fenced does around its agents. Pacemaker tells an agent nothing about a fence
+// race, and never logs a guest on that a reboot has left off.
 
 package zvm
 

@@ -115,7 +115,8 @@ type race struct {
 	// raiseAt and breakAt are the earliest times to raise this node's flag, and to break the other.
 	raiseAt, breakAt time.Time
 	refusedRaises    int
-	// questioned says that a question without flags has gone out. slowAnswers counts those that z/VM has answered late.
+	// questioned says that a question without flags has gone out. slowAnswers counts those that z/VM has answered
+	// late.
 	questioned  bool
 	slowAnswers int
 	// contested says that the log has mentioned the other flag.
@@ -235,8 +236,8 @@ func (r *race) reviewWay() {
 	}
 }
 
-// givesUpSearch reports whether this node's guest can only be on a member that does not answer. The other flag would be
-// there too. So with flags, the search goes on for as long as a flag that does not log off is waited for.
+// givesUpSearch reports whether this node's guest can only be on a member that does not answer. The other flag would
+// be there too. So with flags, the search goes on for as long as a flag that does not log off is waited for.
 func (r *race) givesUpSearch() bool {
 	notThere := func(x reply) bool { return x.Target == r.Self && x.err == nil && x.res.inactive() }
 	return slices.ContainsFunc(r.replies, notThere) && (!r.Flags || r.waited(noteSearching) >= 2*orderLife)

@@ -88,11 +88,13 @@ func TestRace_SplitUnderPacemaker(t *testing.T) {
 		// lag is how much later N1 starts.
 		lag time.Duration
 	}{
-		"flags":                           {logoff: quick, flagsOf: both},
-		"flags and a slow logoff":         {logoff: slow, flagsOf: both},
-		"flags and queued orders":         {logoff: quick, flagsOf: both, fault: queued},
-		"flags, and the first is late":    {logoff: slow, flagsOf: both, lag: 3 * time.Second},
-		"flags and only one late order":   {logoff: quick, flagsOf: both, fault: "target=N2,function=Image_Deactivate,do=late,delay=59s"},
+		"flags":                        {logoff: quick, flagsOf: both},
+		"flags and a slow logoff":      {logoff: slow, flagsOf: both},
+		"flags and queued orders":      {logoff: quick, flagsOf: both, fault: queued},
+		"flags, and the first is late": {logoff: slow, flagsOf: both, lag: 3 * time.Second},
+		"flags and only one late order": {
+			logoff: quick, flagsOf: both, fault: "target=N2,function=Image_Deactivate,do=late,delay=59s",
+		},
 		"no flags":                        {logoff: quick},
 		"no flags and a slow logoff":      {logoff: slow},
 		"no flags and queued orders":      {logoff: quick, fault: queued},
@@ -136,7 +138,9 @@ func TestRace_HungPeer(t *testing.T) {
 		"the other was left on": {leftOn: []string{theirs}, least: orderLife, within: afterWait},
 		"both were left on":     {leftOn: []string{mine, theirs}, least: orderLife, within: afterWait},
 		"its own is forbidden":  {fault: "target=" + mine + ",do=code,rc=100,rs=16", within: prompt},
-		"its logon is refused":  {fault: "target=" + mine + ",function=Image_Activate,do=code,rc=396,rs=4", within: 2 * prompt},
+		"its logon is refused": {
+			fault: "target=" + mine + ",function=Image_Activate,do=code,rc=396,rs=4", within: 2 * prompt,
+		},
 		"its logon has no effect": {
 			fault: "target=" + mine + ",function=Image_Activate,do=not-executed", least: orderLife, within: afterWait,
 		},
@@ -217,11 +221,15 @@ func TestFlag_Test(t *testing.T) {
 		fault   string
 		status  int
 	}{
-		"it works":               {flagsOf: []string{"N1", "N2"}},
-		"it was left on":         {flagsOf: []string{"N1", "N2"}, leftOn: true},
-		"it is missing":          {flagsOf: []string{"N1"}, status: 2},
-		"the other is forbidden": {flagsOf: []string{"N1", "N2"}, fault: "target=" + FlagOf("N1") + ",do=code,rc=100,rs=16", status: 2},
-		"it does not come up":    {flagsOf: []string{"N1", "N2"}, fault: "function=Image_Activate,do=not-executed", status: 1},
+		"it works":       {flagsOf: []string{"N1", "N2"}},
+		"it was left on": {flagsOf: []string{"N1", "N2"}, leftOn: true},
+		"it is missing":  {flagsOf: []string{"N1"}, status: 2},
+		"the other is forbidden": {
+			flagsOf: []string{"N1", "N2"}, fault: "target=" + FlagOf("N1") + ",do=code,rc=100,rs=16", status: 2,
+		},
+		"it does not come up": {
+			flagsOf: []string{"N1", "N2"}, fault: "function=Image_Activate,do=not-executed", status: 1,
+		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, pairConfig(time.Second, tc.flagsOf...))
@@ -239,8 +247,8 @@ func TestFlag_Test(t *testing.T) {
 	}
 }
 
-// TestReboot_EndsWhenOff: Pacemaker recovers nothing before the agent has ended, so a logon that has to wait goes on in
-// another process.
+// TestReboot_EndsWhenOff: Pacemaker recovers nothing before the agent has ended, so a logon that has to wait goes on
+// in another process.
 func TestReboot_EndsWhenOff(t *testing.T) {
 	t.Parallel()
 	for _, fault := range []string{

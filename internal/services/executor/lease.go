@@ -22,8 +22,8 @@ import (
 // When A has heard nothing from S for the longer state.SuccessorLimit, it may dismiss S without its consent. A "round"
 // is the moment at which the nodes send their routine messages together. To "greet" is to send a new mark at once.
 
-// heartbeatEvery is how often a successor asks for a renewal. Our choice: the answer comes at once, so at least 15 s of
-// the 21 s lease are left to prove that a node is off. With a longer pause, more proofs would come too late for an
+// heartbeatEvery is how often a successor asks for a renewal. Our choice: the answer comes at once, so at least 15 s
+// of the 21 s lease are left to prove that a node is off. With a longer pause, more proofs would come too late for an
 // early takeover.
 const heartbeatEvery = cluster.RoundEvery
 

@@ -110,7 +110,8 @@ func (w *heartbeatWatcher) poll() {
 		w.peers[id] = p
 		if silentPolls := p.Observe(count); silentPolls > 0 {
 			// Each poll reports it again: the core switches a node off only on a report that has just come.
-			vote := fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: time.Duration(silentPolls) * plan.every}
+			silence := time.Duration(silentPolls) * plan.every
+			vote := fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: silence}
 			w.h.d.Loop.Post(func() { w.h.Vote(vote) })
 		}
 	}

@@ -213,8 +213,8 @@ func (s *setup) readme() string {
 	next("Send all *.DIRECT, CLUSTER.EXEC and PROFILE.EXEC as text to the A disk of a user id that may change the\n" +
 		"   directory, and run CLUSTER there.")
 	if pair := s.pair(); pair != nil {
-		say("\n   %s and %s are flag guests, without disks or privileges. If the two nodes lose contact, they log these\n"+
-			"   on to decide which node may log the other one off. Keep their names.",
+		say("\n   %s and %s are flag guests, without disks or privileges. If the two nodes lose contact,\n"+
+			"   they log these on to decide which node may log the other one off. Keep their names.",
 			zvm.FlagOf(pair[0].guest), zvm.FlagOf(pair[1].guest))
 	}
 	next("Put PROFILE EXEC, and SWAPGEN EXEC with its module, on the disk that all guests have as their A disk:\n")
