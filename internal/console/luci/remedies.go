@@ -143,6 +143,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindServiceFailed:  all(onService("Clear and Start", "start"), onService("Clear", "stop"), f.why),
 		statuspage.KindServiceDown:    all(f.reviveService, f.why),
 		statuspage.KindServiceFailing: all(f.why, logs),
+		statuspage.KindServiceLeftOut: all(history, f.doctor),
 		statuspage.KindUnhealthy:      all(f.why, onService("Restart", "restart"), logs),
 		statuspage.KindUnreachable:    all(f.why, f.doctor),
 		statuspage.KindHealthPending:  f.why,
