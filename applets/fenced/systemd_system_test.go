@@ -41,7 +41,9 @@ func TestUnit(t *testing.T) {
 			// in the place of /sys/kernel/dlm
 			"/etc/sysconfig/haobox-fenced": "FENCED_OPTIONS=-r /run/locks\n",
 		},
-		Binds: map[string]string{"/usr/sbin/cman_tool": bin, "/usr/sbin/fenced": bin, "/usr/sbin/fence_tool": bin},
+		Binds: map[string]string{
+			"/usr/sbin/cman_tool": bin, "/usr/sbin/fenced": bin, "/usr/sbin/fence_tool": bin, "/usr/sbin/haobox": bin,
+		},
 		Setup: "ip link add br0 type bridge; ip addr add 10.77.0.1/24 dev br0; ip link set br0 up; " +
 			"rm -rf $ROOT/etc/corosync; mkdir $ROOT/etc/corosync",
 	})

@@ -68,7 +68,7 @@ esac
 	}
 	binds := map[string]string{}
 	for _, p := range []string{"ccs_tool", "cman_tool", "mkqdisk", "qdiskd", "fenced", "fence_tool", "rgmanager",
-		"clustat", "clusvcadm"} {
+		"clustat", "clusvcadm", "haobox"} {
 		binds["/usr/sbin/"+p] = bin
 	}
 	m := systemdtest.Start(t, systemdtest.Options{Files: files, Binds: binds,

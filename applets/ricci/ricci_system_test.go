@@ -215,6 +215,7 @@ func TestRicci(t *testing.T) {
 	if out := run("cman_tool", "version"); !strings.Contains(out, "config 2") {
 		t.Errorf("after a new version: %s", out)
 	}
+	run("haobox", "security", "key")
 	// Our own client sees the same.
 	if out := run("env", "HOME=/root", "ccs", "-h", "n1", "-p", "secret-7F",
 		"--lsnodes"); out != "n1: nodeid=1, votes=1" {
@@ -229,8 +230,6 @@ func TestRicci(t *testing.T) {
 	if sets := vars.Elements("result"); err != nil || len(sets) != 1 || sets[0].Get("installed") != "true" {
 		t.Errorf("packages: %v, %v", sets, err)
 	}
-
-	run("haobox", "security", "key")
 
 	vars, err = do("log", "get", ricci.Int("age", 18000), ricci.Strings("tags", "cluster"))
 	if entries := vars.Elements("log_entries"); err != nil || len(entries) == 0 {
@@ -265,7 +264,7 @@ func TestRicci(t *testing.T) {
 		t.Error("the journal has a password, or no word of the wrong one")
 	}
 	clients := regexp.MustCompile(`(?m)^[0-9a-f]{64} \S+ "(luci)?`).FindAllString(run("ricci", "--list-clients"), -1)
-	if len(clients) != 2 { // with ccs
+	if len(clients) != 1 { // On a node, ccs needs no trust, because it has the cluster's key.
 		t.Errorf("clients: %q", clients)
 	}
 	for _, c := range clients {
