@@ -37,3 +37,6 @@ func (*Node) NoteRunning() error { return nil }
 
 // NoteStopped does nothing: a cluster runs only on Linux.
 func (*Node) NoteStopped() error { return nil }
+
+// checkNames finds nothing: a cluster runs only on Linux.
+func (*Node) checkNames(context.Context, *config.Config, *config.Config) error { return nil }
