@@ -122,7 +122,7 @@ func replaceFile(p string, data []byte, perm fs.FileMode) error {
 		return err
 	}
 	defer dir.Close()
-	return dir.Sync()
+	return platform.SyncDir(dir)
 }
 
 func (r rooted) Stat(name string) (fs.FileInfo, error)      { return os.Stat(r.Path(name)) }

@@ -218,7 +218,7 @@ func (d *Dir) Replace(name string, data []byte) error {
 		_ = d.Remove(tmp)
 		return &os.LinkError{Op: "rename", Old: d.Path(tmp), New: d.Path(name), Err: err}
 	}
-	return d.f.Sync()
+	return platform.SyncDir(d.f)
 }
 
 // fill writes, syncs and closes f.
@@ -305,6 +305,8 @@ func (d *Dir) open(name string, flag int) (*os.File, error) {
 		return unix.Openat(d.fd(), name, flag|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, fileMode)
 	})
 	switch {
+	case errors.Is(err, unix.ELOOP) && flag&unix.O_EXCL != 0: // This is AIX's answer where Linux gives EEXIST.
+		return nil, &fs.PathError{Op: "open", Path: d.Path(name), Err: unix.EEXIST}
 	case errors.Is(err, unix.ELOOP):
 		return nil, unsafef("state file %s: is a symbolic link", d.Path(name))
 	case errors.Is(err, unix.ENXIO), errors.Is(err, unix.EISDIR): // ENXIO is a socket, or a FIFO without a reader.

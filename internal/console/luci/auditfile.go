@@ -126,7 +126,7 @@ func (s *commonState) syncFolder() error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return errors.Join(platform.SyncDir(dir), dir.Close())
 }
 
 // rotateAudit gives the file a name of its own, and deletes those that are too old.
