@@ -88,6 +88,7 @@ Provides: bundled(golang(golang.org/x/oauth2)) = 0.38.0
 Provides: bundled(golang(golang.org/x/sync)) = 0.24.0
 Provides: bundled(golang(golang.org/x/sys)) = 0.49.0
 Provides: bundled(golang(golang.org/x/term)) = 0.47.0
+Provides: bundled(golang(golang.org/x/text)) = 0.43.0
 Provides: bundled(golang(golang.org/x/time)) = 0.16.0
 # END
 
