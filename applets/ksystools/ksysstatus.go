@@ -3,8 +3,11 @@
 package ksystools
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -32,6 +35,7 @@ func RunStatus(ctx context.Context, env platform.Env, m ksys.Machine, args []str
 				Name: "preconfig", Usage: "require an active daemon on every node, before you configure KSYS",
 			},
 			&cli.BoolFlag{Name: "local", Usage: "check only this node"},
+			&cli.BoolFlag{Name: "selftest", Usage: "check what the scripts assume of this system, and change nothing"},
 			&cli.IntFlag{Name: "timeout", Value: 20, Usage: "give up after `SECONDS`"},
 		},
 		Action:       func(c *cli.Context) error { return showStatus(c, env, m) },
@@ -45,6 +49,8 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	validTimeout := timeout >= 1 && timeout <= 3600
 	validWatch := watch >= 0 && watch <= 86400
 	switch {
+	case c.Bool("selftest") && slices.ContainsFunc([]string{"watch", "preconfig", "local", "timeout"}, c.IsSet):
+		return usageError(c, errors.New("--selftest can be combined only with --json"), false)
 	case c.NArg() > 0:
 		return usageError(c, fmt.Errorf("unexpected argument %q", c.Args().First()), false)
 	case !validTimeout || !validWatch:
@@ -53,6 +59,10 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	}
 	if err := requireNode(env, statusName, ksys.ExitNoCluster); err != nil {
 		return err
+	}
+	if c.Bool("selftest") {
+		report := ksys.NewScript(env, m, statusName).SelfTest(c.Context)
+		return cmp.Or(printReport(c, env, report), exit.With(report.ExitCode()))
 	}
 	g := &ksys.Gatherer{
 		Script: ksys.NewScript(env, m, statusName), Local: c.Bool("local"),
@@ -64,15 +74,24 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 			return exit.Errorf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: "+
 				"clmgr, clcmd and clRGinfo were not found; use --local to check only this node", statusName)
 		}
-		text := []byte(report.Table())
-		if c.Bool("json") {
-			text = report.JSON()
-		}
-		if _, err := env.Stdout.Write(text); err != nil {
+		if err := printReport(c, env, report); err != nil {
 			return err
 		}
 		if watch == 0 || env.Clock.Sleep(c.Context, time.Duration(watch)*time.Second) != nil {
 			return exit.With(report.ExitCode())
 		}
 	}
+}
+
+// printable is the result of the checks, or of the self-test.
+type printable interface {
+	Table() string
+	JSON() []byte
+}
+
+func printReport(c *cli.Context, env platform.Env, report printable) error {
+	if c.Bool("json") {
+		return cmdline.Print(env.Stdout, string(report.JSON()))
+	}
+	return cmdline.Print(env.Stdout, report.Table())
 }

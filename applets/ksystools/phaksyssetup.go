@@ -170,9 +170,9 @@ func perform(c *cli.Context, env platform.Env, m ksys.Machine, kind string) erro
 	if err != nil {
 		return exit.Errorf(ksyssetup.ExitUsage, "%s: %v", setupName, err)
 	}
-	cfg, err := ksys.ReadConfig(env, m)
-	if err != nil {
-		return exit.Errorf(ksyssetup.ExitUsage, "%s: %v", setupName, err)
+	cfg, faults := ksys.ReadConfig(env, m)
+	for _, fault := range faults {
+		fmt.Fprintf(env.Stderr, "warning: %v\n", fault)
 	}
 	commands := ksys.Commands{Runner: env.Runner, Dirs: cfg.Path}
 	have := func(cmd string) bool {

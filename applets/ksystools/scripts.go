@@ -34,6 +34,7 @@ func Script(name, summary string, run func(*ksys.Script, context.Context) int) P
 			Name: name, Usage: summary, CustomAppHelpTemplate: scriptHelp,
 			Flags: []cli.Flag{
 				&cli.BoolFlag{Name: "explain", Usage: "only print the facts behind the decision, as JSON"},
+				&cli.StringFlag{Name: "compare", Hidden: true}, // Another node calls this; see ksys.Script.Compare.
 				cmdline.VersionFlag("print the version", name+" (haobox) "+version.String(), "version"),
 				help,
 			},
@@ -49,6 +50,9 @@ func Script(name, summary string, run func(*ksys.Script, context.Context) int) P
 				s := ksys.NewScript(env, m, name)
 				if c.Bool("explain") {
 					return exit.With(s.Explain(ctx))
+				}
+				if c.IsSet("compare") {
+					return exit.With(s.Compare(c.String("compare")))
 				}
 				return exit.With(run(s, ctx))
 			},

@@ -361,13 +361,13 @@ func attackFlag(t *testing.T, kind string, want int) {
 	}
 }
 
-// A disk that is full or read-only: the start script runs, nothing hangs.
+// A disk that is full or read-only keeps no script from its work.
 func TestDiskFaults(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"full", "readonly"} {
 		l := newLab(t, "--defined")
 		l.inject("ksys7001", "fs", kind)
-		if out, code := l.on("ksys7001", "startupmonksys"); code != ksys.ExitStateDir {
+		if out, code := l.on("ksys7001", "startupmonksys"); code != ksys.ExitOK || !strings.Contains(out, "pid=") {
 			t.Errorf("%s: startup monitor: %d %s", kind, code, out)
 		}
 		if out, code := l.on("ksys7001", "longrunmonksys"); code != ksys.ExitOK {

@@ -10,7 +10,7 @@ import (
 )
 
 // TestScenariosAsPrograms runs every built-in story with the real scripts as
-// programs; the calls must be those of the in-process simulation, which
+// programs, on a kernel that answers as AIX does; the calls must be those of the in-process simulation, which
 // internal/sim/phasim repeats with fifty seeds.
 func TestScenariosAsPrograms(t *testing.T) {
 	t.Parallel()
@@ -18,6 +18,7 @@ func TestScenariosAsPrograms(t *testing.T) {
 		t.Run(sc.Name, func(t *testing.T) {
 			t.Parallel()
 			l := newLab(t, "--defined", "--seed", "11")
+			answerAsAIX(t)
 			out := l.ok("phasim", "run", "--scenario", sc.Name)
 			if !strings.Contains(out, "startksys rc=") {
 				t.Errorf("log:\n%s", out)

@@ -45,6 +45,14 @@ type Commands struct {
 	Runner platform.Runner
 	// Dirs are the only folders with commands, in order.
 	Dirs []string
+
+	host string // the node on which the commands run, or "" for this one
+}
+
+// On returns Commands that run on a host, through PowerHA's remote shell cl_rsh. "" is this node.
+func (c Commands) On(host string) Commands {
+	c.host = host
+	return c
 }
 
 // Output is what a command printed, and its exit status.
@@ -67,6 +75,9 @@ func (c Commands) Run(ctx context.Context, limit time.Duration, argv ...string) 
 // Stream is like Run, but also copies both streams to the writer see as they arrive. Like a shell, it goes on to the
 // next of Dirs if the command is missing in one, or may not be run there.
 func (c Commands) Stream(ctx context.Context, limit time.Duration, see io.Writer, argv ...string) (Output, error) {
+	if c.host != "" {
+		argv = append([]string{"cl_rsh", c.host}, argv...)
+	}
 	for _, dir := range c.Dirs {
 		o, err := c.start(ctx, limit, see, path.Join(dir, argv[0]), argv)
 		if !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, fs.ErrPermission) {
@@ -115,13 +126,9 @@ func (c Commands) Daemon(ctx context.Context, limit time.Duration) Daemon {
 
 // DaemonAnswers asks the daemon itself for its long status. A process that
 // hangs does not answer although SRC calls it active; the error is then
-// errSilent. Any other error proves nothing. host is "" for this node, and
-// otherwise it is reached with PowerHA's remote shell, cl_rsh.
-func (c Commands) DaemonAnswers(ctx context.Context, limit time.Duration, host string) error {
+// errSilent. Any other error proves nothing.
+func (c Commands) DaemonAnswers(ctx context.Context, limit time.Duration) error {
 	argv := []string{"lssrc", "-ls", DaemonName}
-	if host != "" {
-		argv = append([]string{"cl_rsh", host}, argv...)
-	}
 	o, err := c.Run(ctx, limit, argv...)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded),

@@ -10,11 +10,16 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/util/settings"
 	"github.com/haobox/haobox/platform"
 )
 
 // ConfigFile is the configuration of the KSYS applets.
 const ConfigFile = "/etc/haobox/ksys.conf"
+
+// SpareDir takes the long-running monitor's counts while the state directory is full or read-only. On AIX, /etc and
+// /var are separate file systems.
+const SpareDir = "/etc/haobox/ksys.spare"
 
 // Policy selects how the startup monitor reads the flag file. The monitor's first call creates that file and fails,
 // which makes PowerHA run the start script. Later calls pass if they find the file.
@@ -80,52 +85,31 @@ func DefaultConfig() Config {
 	}
 }
 
-// ErrConfig is the kind of every fault of the configuration.
-var ErrConfig = errors.New("bad configuration")
-
 // ReadConfig returns the built-in values, changed by ConfigFile if only root
 // can write to it. Environment variables are ignored, because the caller controls them and the scripts run as root. A
-// faulty line changes nothing. All faults are returned together, and the Config is usable even then, because a monitor
-// must always give an answer.
-func ReadConfig(env platform.Env, m Machine) (Config, error) {
+// faulty line changes nothing. The Config is usable despite the faults, because a monitor must always give an answer.
+func ReadConfig(env platform.Env, m Machine) (c Config, faults []error) {
 	text, err := m.ReadTrusted(env.FS.Path(ConfigFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		err = nil
-	} else if err != nil {
-		err = fmt.Errorf("configuration ignored: %w", err)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return DefaultConfig(), []error{fmt.Errorf("configuration ignored: %w", err)}
 	}
-	c, faults := ParseConfig(string(text))
-	return c, errors.Join(err, faults)
+	return ParseConfig(string(text))
 }
 
 // ParseConfig is ReadConfig for a text.
-func ParseConfig(text string) (Config, error) {
+func ParseConfig(text string) (Config, []error) {
 	c := DefaultConfig()
-	var faults []error
-	n := 0
-	for line := range strings.Lines(text) {
-		n++
-		line, _, _ = strings.Cut(line, "#")
-		line = strings.TrimSpace(line)
-		if line == "" {
-			continue
-		}
-		key, value, ok := strings.Cut(line, "=")
-		key, value = strings.TrimSpace(key), strings.TrimSpace(value)
-		if !ok {
-			faults = append(faults, fmt.Errorf("%s:%d: %w: %q is not key = value", ConfigFile, n, ErrConfig, line))
-		} else if err := c.set(key, value); err != nil {
-			faults = append(faults, fmt.Errorf("%s:%d: %w: %s = %q: %v", ConfigFile, n, ErrConfig, key, value, err))
-		}
-	}
-	return c, errors.Join(faults...)
+	faults := settings.Read(ConfigFile, []byte(text), c.set)
+	return c, faults
 }
 
 // set changes a setting. After an error, c is unchanged.
 func (c *Config) set(key, value string) error {
-	if words := choices(key); words != nil && !slices.Contains(words, value) {
-		last := len(words) - 1
-		return fmt.Errorf("must be %s or %s", strings.Join(words[:last], ", "), words[last])
+	if words := choices(key); words != nil {
+		value = strings.ToLower(value)
+		if last := len(words) - 1; !slices.Contains(words, value) {
+			return fmt.Errorf("must be %s or %s", strings.Join(words[:last], ", "), words[last])
+		}
 	}
 	switch key {
 	case "policy":

@@ -259,7 +259,7 @@ func newRig(t *testing.T) *rig {
 	g := &rig{env: env, sys: newSystem(env.Clock), mem: newMemory(env.Clock)}
 	g.Script = &Script{
 		Name: "script", Config: DefaultConfig(), Env: env.Env,
-		Commands: Commands{Runner: g.sys, Dirs: []string{"/bin"}}, Store: g.mem,
+		Commands: Commands{Runner: g.sys, Dirs: []string{"/bin"}}, Store: g.mem, Spare: unusableStore{errFull},
 		Self: Identity{Names: []string{"n1"}}, Boot: "boot-1", PID: 4711,
 		Log: func(l slog.Level, text string) { g.log = append(g.log, platform.LevelName(l)+" "+text) },
 	}

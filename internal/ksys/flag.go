@@ -137,7 +137,12 @@ type Counter struct {
 	// Hangs is the number of processes that were taken for hung since the daemon last answered.
 	Hangs int `json:"hangs"`
 	// Starts is how often the monitor has started the daemon since the last good check.
-	Starts  int     `json:"starts"`
+	Starts int `json:"starts"`
+	// Loaded is the short name of the group leader whose daemon was last started as such, or noneLoaded. It is "" if
+	// that is unknown; the daemon is then trusted.
+	Loaded string `json:"loaded"`
+	// Alerted is when the monitor last wrote to AIX's error log, in Unix seconds, or 0 after a good check.
+	Alerted int64   `json:"alerted"`
 	Silence Silence `json:"silence"`
 }
 

@@ -73,23 +73,42 @@ func (g *Gatherer) Report(ctx context.Context, preconfig bool) (r Report, instal
 			g.askDaemon(ctx, &o.Nodes[i])
 		}
 	}
+	for i := range o.Nodes {
+		g.askFaults(ctx, &o.Nodes[i])
+	}
 	return Judge(o, preconfig), installed
 }
 
 // askDaemon checks that the KSYS daemon of one node answers. It does not use clcmd, because one daemon that hangs
 // would then hide the answers of all.
 func (g *Gatherer) askDaemon(ctx context.Context, v *NodeView) {
-	host := v.Name
-	const noNodeID = 0 // Without an RSCT node id, Is compares the names.
-	if g.Self.Is(host, noNodeID) {
-		host = "" // The daemon of this node is asked without cl_rsh.
-	}
 	limit := min(g.queryLimit(), lookupLimit)
-	err := g.Commands.DaemonAnswers(ctx, limit, host)
+	err := g.Commands.On(g.otherHost(v.Name)).DaemonAnswers(ctx, limit)
 	hadFullTime := limit == lookupLimit // A timeout proves nothing if the report's deadline has shortened the limit.
 	v.Silent = errors.Is(err, errSilent) && hadFullTime
 	if err != nil {
 		v.ProbeWhy = err.Error()
+	}
+}
+
+// otherHost returns host, or "" if that is this node, which is asked without cl_rsh.
+func (g *Gatherer) otherHost(host string) string {
+	const noNodeID = 0 // Without an RSCT node id, Is compares the names.
+	if g.Self.Is(host, noNodeID) {
+		return ""
+	}
+	return host
+}
+
+// askFaults finds out what is wrong with the files of one node.
+func (g *Gatherer) askFaults(ctx context.Context, v *NodeView) {
+	if g.otherHost(v.Name) == "" {
+		v.Faults = g.ownFaults()
+		return
+	}
+	var err error
+	if v.Faults, err = g.faultsOf(ctx, min(g.queryLimit(), lookupLimit), v.Name); err != nil {
+		v.FaultsWhy = err.Error()
 	}
 }
 

@@ -90,7 +90,7 @@ func (q *Silence) hung(c Config) bool {
 	return idle >= c.HangChecks
 }
 
-// probe sends the status request to the daemon, which is active on this node, the KSYS group leader. Its result ends
+// probe sends the status request to the daemon, which is active on the KSYS group leader. Its result ends
 // the monitor's call: m.finish and m.daemonFailed return the exit status as an error, even after a success. Without
 // Config.DeepProbe, the daemon is not asked.
 func (m *monitor) probe(ctx context.Context, d Daemon) error {
@@ -100,17 +100,17 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 	}
 	switch {
 	case !m.Config.DeepProbe:
-		return m.finish(ExitOK, "OK", "")
+		return m.healthy(ctx)
 	case silence.Cancelled: // An earlier call has found the hang, and the process has not ended yet.
 		return m.daemonFailed(ctx, d, LongrunProbe)
 	}
 
 	// m.limit shortens the limit to the time that this call has left.
 	slow, limit := m.now().Sub(m.startedAt) >= slowQueries, m.limit(probeLimit)
-	switch err := m.Commands.DaemonAnswers(ctx, limit, ""); {
+	switch err := m.daemonNode().DaemonAnswers(ctx, limit); {
 	case err == nil:
 		*silence, m.state.Hangs = Silence{}, 0
-		return m.finish(ExitOK, "OK", "")
+		return m.healthy(ctx)
 	case ctx.Err() != nil:
 		return ctx.Err()
 	// Only silence counts, and only if the daemon has had at least the time of an ordinary query.
@@ -122,7 +122,7 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 	if silence.Checks == 0 {
 		silence.PID, silence.EarlierHangs = d.PID, m.state.Hangs
 	}
-	silence.add(m.now(), m.Commands.Activity(ctx, m.limit(lookupLimit), d.PID), slow)
+	silence.add(m.now(), m.daemonNode().Activity(ctx, m.limit(lookupLimit), d.PID), slow)
 	switch err := m.save(); {
 	case errors.Is(err, errOutdated):
 		m.inform("this check does not count, because another script ran at the same time")

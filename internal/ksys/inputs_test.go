@@ -173,7 +173,7 @@ func TestCommands_Interrupted(t *testing.T) {
 func TestCommands_DaemonAnswersOnAnotherNode(t *testing.T) {
 	t.Parallel()
 	c, r := commands(map[string]platformtest.Program{"cl_rsh": {}})
-	if err := c.DaemonAnswers(t.Context(), time.Second, "n2"); err != nil || r.Calls[0][1] != "n2" {
+	if err := c.On("n2").DaemonAnswers(t.Context(), time.Second); err != nil || r.Calls[0][1] != "n2" {
 		t.Errorf("%v after %q", err, r.Calls)
 	}
 }

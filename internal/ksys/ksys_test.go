@@ -1,7 +1,6 @@
 package ksys
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 	"testing"
@@ -96,7 +95,7 @@ func TestFlag_RoundTrip(t *testing.T) {
 
 func TestParseConfig(t *testing.T) {
 	t.Parallel()
-	c, err := ParseConfig("# a comment\nstatedir = /x/y/\npolicy=strict # why\n\nflag_max_age = 60\n" +
+	c, err := ParseConfig("# a comment\nstatedir = /x/y/\nPolicy=\"Strict\" # why\n\nflag_max_age = 60\n" +
 		"leader_confirm=0\nstop_mode=restart\n" +
 		"leader_unknown=assume-local\nunknown_tolerance=3\ndeep_probe=no\nhang_checks=5\nbusy_checks=9\n" +
 		"path=/a:/b\nnode=n7\n")
@@ -111,11 +110,11 @@ func TestParseConfig(t *testing.T) {
 	}
 	// All faults in one run, each with its line, and the default stays.
 	c, err = ParseConfig("policy = loose\nnonsense\nstatedir = x\nflag_max_age = -1\nwhat = 1\npath = .:/a\n")
-	if !errors.Is(err, ErrConfig) || cmp.Diff(DefaultConfig(), c) != "" {
-		t.Errorf("config %+v, error %v", c, err)
+	if len(err) != 6 || cmp.Diff(DefaultConfig(), c) != "" {
+		t.Fatalf("config %+v, faults %v", c, err)
 	}
 	for i := range 6 {
-		if !strings.Contains(err.Error(), "ksys.conf:"+strconv.Itoa(i+1)) {
+		if !strings.Contains(err[i].Error(), "ksys.conf:"+strconv.Itoa(i+1)) {
 			t.Errorf("no fault in line %d: %v", i+1, err)
 		}
 	}

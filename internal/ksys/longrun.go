@@ -31,7 +31,7 @@ const (
 	longrunMargin = 5 * time.Second
 	// lookupLimit bounds a query whose answer the monitor can do without.
 	lookupLimit = 5 * time.Second
-	// logEvery is how often an unchanged success is logged.
+	// logEvery is how often an unchanged success is logged, and a lasting fault goes to AIX's error log.
 	logEvery = time.Hour
 )
 
@@ -80,11 +80,11 @@ func (m *monitor) check(ctx context.Context) error {
 		}
 		switch {
 		case m.leader.Where == LeaderRemote:
-			return m.finish(LongrunNotLeader, "FAIL", "")
+			return m.checkOtherLeader(ctx)
 		case d.State == DaemonDown, d.State == DaemonStopping, d.State == DaemonAbsent:
 			return m.daemonFailed(ctx, d, LongrunNotActive)
 		case m.leader.Where == LeaderLocal && d.State == DaemonActive:
-			return m.probe(ctx, d)
+			return m.checkActive(ctx, d)
 		}
 		notInstalled := d.Missing && m.leader.Missing // That does not change within seconds.
 		mayRetry := tries != longrunRetries && m.timeLeft() > longrunReserve
@@ -124,12 +124,18 @@ func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 // begins the line in the log. A success like the one before is logged once an hour.
 func (m *monitor) finish(code int, verdict, detail string) error {
 	now := m.now()
-	since := now.Sub(time.Unix(m.state.Logged, 0))
 	repeatedSuccess := verdict == "OK" && m.state.Verdict == verdict
-	loggedLately := since >= 0 && since < logEvery
-	quiet := repeatedSuccess && loggedLately
+	quiet := repeatedSuccess && m.lately(m.state.Logged)
 	if !quiet {
 		m.state.Verdict, m.state.Logged = verdict, now.Unix()
+	}
+	switch {
+	case len(m.alerts) == 0 && verdict == "OK":
+		m.state.Alerted = 0
+	case m.lately(m.state.Alerted):
+		m.alerts = nil
+	case len(m.alerts) > 0:
+		m.state.Alerted = now.Unix()
 	}
 	switch verdict {
 	case "OK":
@@ -151,6 +157,20 @@ func (m *monitor) finish(code int, verdict, detail string) error {
 	return &exitError{code: code, verdict: verdict, text: text, quiet: quiet}
 }
 
+// lately reports whether less than logEvery has passed since a time in Unix seconds.
+func (m *monitor) lately(then int64) bool {
+	since := m.now().Sub(time.Unix(then, 0))
+	return since >= 0 && since < logEvery
+}
+
+// healthy ends a call that has found nothing wrong with the daemon. Once an hour, it also checks all nodes' files.
+func (m *monitor) healthy(ctx context.Context) error {
+	if !m.reportOnly && m.state.Verdict == "OK" && !m.lately(m.state.Logged) {
+		m.reportUnready(ctx)
+	}
+	return m.finish(ExitOK, "OK", "")
+}
+
 // errOutdated says that another script has changed CounterFile during this call.
 var errOutdated = errors.New("the state has changed")
 
@@ -162,9 +182,7 @@ func (m *monitor) save() error {
 	case m.counter() != m.saved:
 		return errOutdated
 	}
-	if err := m.Store.Replace(CounterFile, m.state.Encode()); err != nil {
-		m.logError(err)
-		m.remove(CounterFile) // On a full disk, no counts are better than outdated ones.
+	if err := m.saveCounter(m.state); err != nil {
 		m.saved = m.counter()
 		return err
 	}

@@ -43,6 +43,12 @@ func TestLongrun_Hang(t *testing.T) {
 		{"clock jumps forward", third(func(g *rig) { g.env.Clock.Advance(time.Hour) }), 3},
 		{"clock jumps back", third(func(g *rig) { g.env.Clock.Advance(-time.Hour) }), 3},
 		{"disk full for a while", func(g *rig, i int) { g.mem.full = i == 3 }, 6},
+		{"the spare folder helps out", func(g *rig, i int) {
+			if i == 1 {
+				g.Spare = newMemory(g.env.Clock)
+			}
+			g.mem.full = i == 2
+		}, 3},
 		{"lssrc cannot be run", func(g *rig, _ int) { g.sys.probes = []error{errFull} }, never},
 	} {
 		g := newRig(t)

@@ -14,9 +14,18 @@ import (
 func Filesets(clusterType string) []string {
 	out := []string{"cluster.es.server.rte", "cluster.es.client.rte", "ksys.main.rte", "ksys.main.cmds"}
 	if clusterType == "ha" {
-		return append(out, "ksys.hautils.rte", "ksys.license", "ksys.ha.license")
+		return append(out, "ksys.hautils.rte", "ksys.ha.license")
 	}
 	return append(out, "ksys.license")
+}
+
+// OptionalFilesets returns the packages that the paper installs too. No source says that the HA edition still has
+// ksys.license.
+func OptionalFilesets(clusterType string) []string {
+	if clusterType == "ha" {
+		return []string{"ksys.license", "ksys.main.msg.en_US.cmds"}
+	}
+	return []string{"ksys.main.msg.en_US.cmds"}
 }
 
 // NodeText is one node's part of the output of clcmd.

@@ -294,7 +294,13 @@ func TestJudge(t *testing.T) {
 		{"ksysmgr knows none", func(o *Observation) { o.KsysWhy = "no cluster" }, "C6 fail", 2},
 		{"ksysmgr missing", func(o *Observation) { o.KsysWhy = "not there" }, "C6 unknown", 3},
 		{"linked cluster", func(o *Observation) { o.ClusterType, o.Ksys.Type = "LC", "DR" }, "", 0},
-		{"flag left", func(o *Observation) { o.Flag = FlagFresh }, "C7 warn", 1},
+		{"flag of a recent start", func(o *Observation) { o.Flag = FlagFresh }, "", 0},
+		{"flag left on a standby", func(o *Observation) { o.Flag, o.Local = FlagFresh, "ksys7002" }, "C7 warn", 1},
+		{"faulty files", func(o *Observation) { o.Nodes[1].Faults = []string{"x"} }, "C8 warn", 1},
+		{"files unknown", func(o *Observation) { o.Nodes[0].FaultsWhy = "x" }, "C8 unknown", 3},
+		{"the leader's daemon is down, and the group is elsewhere", func(o *Observation) {
+			o.Groups[0].State, o.Groups[1].State, o.Nodes[1].Daemon = "OFFLINE", "ONLINE", Daemon{State: DaemonDown}
+		}, "C4 fail C5 fail", 2},
 		{"stale flag", func(o *Observation) { o.Flag = FlagStale }, "C7 warn", 1},
 		{"fresh flag while acquiring", func(o *Observation) { o.Flag = FlagFresh; o.Groups[0].State = "ACQUIRING" },
 			"C3 warn C4 unknown", 1},
@@ -310,7 +316,7 @@ func TestJudge(t *testing.T) {
 		{"the hosts of such nodes are unknown", func(o *Observation) { rename(o); o.Members = nil },
 			"C1 unknown C2 unknown C4 unknown C5 unknown", 3},
 		{"nothing known at all", func(o *Observation) { *o = Observation{KsysWhy: "x"} },
-			"C1 unknown C2 unknown C3 unknown C4 unknown C5 unknown C6 unknown C7 unknown", 3},
+			"C1 unknown C2 unknown C3 unknown C4 unknown C5 unknown C6 unknown C7 unknown C8 unknown", 3},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -319,7 +325,7 @@ func TestJudge(t *testing.T) {
 			r := Judge(o, false)
 			var got []string
 			for _, c := range r.Checks {
-				if c.Result != HealthOK {
+				if c.Result != HealthOK && c.ID != "C9" { // TestJudge_Takeover has that one.
 					got = append(got, c.ID+" "+c.Result.String())
 					if c.Detail == "" {
 						t.Errorf("%s has no detail", c.ID)
@@ -338,6 +344,42 @@ func TestJudge(t *testing.T) {
 	}
 }
 
+func TestJudge_Takeover(t *testing.T) {
+	t.Parallel()
+	third := func(o *Observation) {
+		o.Defined = append(o.Defined, "third")
+		o.Nodes = append(o.Nodes, o.Nodes[0])
+		o.Nodes[2].Name = "third"
+	}
+	for name, tc := range map[string]struct {
+		change func(o *Observation)
+		want   Health
+	}{
+		"healthy":              {func(*Observation) {}, HealthOK},
+		"the leader's files":   {func(o *Observation) { o.Nodes[1].Faults = []string{"x"} }, HealthOK},
+		"the standby's files":  {func(o *Observation) { o.Nodes[0].Faults = []string{"x"} }, HealthWarn},
+		"its PowerHA is off":   {func(o *Observation) { o.Nodes[0].Manager = "ST_INIT" }, HealthWarn},
+		"its daemon is down":   {func(o *Observation) { o.Nodes[0].Daemon.State = DaemonDown }, HealthWarn},
+		"its daemon is silent": {func(o *Observation) { o.Nodes[0].Silent = true }, HealthWarn},
+		"it is gone":           {func(o *Observation) { o.Nodes = o.Nodes[1:] }, HealthWarn},
+		"its PowerHA unknown":  {func(o *Observation) { o.Nodes[0].Manager = "" }, HealthUnknown},
+		"its daemon unknown":   {func(o *Observation) { o.Nodes[0].Daemon = Daemon{} }, HealthUnknown},
+		"its daemon not asked": {func(o *Observation) { o.Nodes[0].ProbeWhy = "x" }, HealthUnknown},
+		"its files unknown":    {func(o *Observation) { o.Nodes[0].FaultsWhy = "x" }, HealthUnknown},
+		"the group is offline": {func(o *Observation) { o.Groups[0].State = "OFFLINE" }, HealthUnknown},
+		"a stand-in": {func(o *Observation) { o.Groups[0].Node, o.Groups[1].Node = "ksys7002", "ksys7001" },
+			HealthUnknown},
+		"one of two is gone":    {func(o *Observation) { third(o); o.Nodes = o.Nodes[1:] }, HealthOK},
+		"one of two is unready": {func(o *Observation) { third(o); o.Nodes[2].Manager = "ST_INIT" }, HealthWarn},
+	} {
+		o := healthy()
+		tc.change(&o)
+		if c := Judge(o, false).Checks[8]; c.Result != tc.want {
+			t.Errorf("%s: got %+v, want %v", name, c, tc.want)
+		}
+	}
+}
+
 func TestReport_Table(t *testing.T) {
 	t.Parallel()
 	want := `CLUSTER ksys7001_cluster  TYPE HA  LEADER ksys7001  RG ksysRG
@@ -352,6 +394,8 @@ group on the leader  ok
 KSYS daemons         ok
 KSYS configuration   ok
 flag file            ok
+files and settings   ok
+takeover             ok       ksys7002 can take over from ksys7001
 RESULT ok
 `
 	if d := cmp.Diff(want, Judge(healthy(), false).Table()); d != "" {

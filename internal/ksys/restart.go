@@ -66,11 +66,11 @@ func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 
 // requestCancel asks SRC to end the daemon, if it is still the same process, and ends the call.
 func (m *monitor) requestCancel(ctx context.Context, pid int) error {
-	if m.timeLeft() <= 0 || m.Commands.Daemon(ctx, m.limit(QueryLimit)).PID != pid {
+	if m.timeLeft() <= 0 || m.daemonNode().Daemon(ctx, m.limit(QueryLimit)).PID != pid {
 		return m.finish(ExitOK, "WARN", "restart=postponed")
 	}
-	m.logError(m.Commands.StopDaemon(ctx, m.limit(QueryLimit), "-c"))
-	m.fault("ending " + DaemonName + " with stopsrc -c to restart it; if it does not end, reboot this node")
+	m.logError(m.daemonNode().StopDaemon(ctx, m.limit(QueryLimit), "-c"))
+	m.crit("ending " + DaemonName + " with stopsrc -c to restart it; if it does not end, reboot the group leader")
 	return m.finish(ExitOK, "WARN", "restart=stopping")
 }
 
@@ -78,12 +78,16 @@ func (m *monitor) requestCancel(ctx context.Context, pid int) error {
 func (m *monitor) requestStart(ctx context.Context) error {
 	m.state.Silence = Silence{}
 	m.state.Starts++
-	m.logError(m.Commands.StartDaemon(ctx, m.limit(RequestLimit)))
+	m.state.Loaded = ShortName(m.leader.Name)
+	if m.leader.Where == LeaderUnknown { // The daemon may come up as a standby, even if its node is elected next.
+		m.state.Loaded = noneLoaded
+	}
+	m.logError(m.daemonNode().StartDaemon(ctx, m.limit(RequestLimit)))
 	if m.state.Starts <= maxStarts {
-		m.fault(DaemonName + " has failed; starting it again on this node, because only the leader can run KSYS")
+		m.fault(DaemonName + " has failed; starting it again, because only the leader can run KSYS")
 	} else {
 		m.crit(DaemonName + " still fails after " + strconv.Itoa(m.state.Starts-1) + " starts; " +
-			"fix the cause (see errpt), or shut this node down so that another one becomes the group leader")
+			"fix the cause (see errpt), or shut the group leader down so that another node takes over")
 	}
 	return m.finish(ExitOK, "WARN", "restart=starting")
 }
@@ -128,7 +132,7 @@ func (m *monitor) noOtherLeader(ctx context.Context) bool {
 		if g.State == "ONLINE" && g.Group == ResourceGroup {
 			return false // PowerHA calls the monitor there, so it is this node.
 		}
-		o, err := m.Commands.Run(ctx, m.limit(lookupLimit), "cl_rsh", g.Node, "lssrc", "-ls", "IBM.ConfigRM")
+		o, err := m.Commands.On(g.Node).Run(ctx, m.limit(lookupLimit), "lssrc", "-ls", "IBM.ConfigRM")
 		if err != nil || o.Code != 0 {
 			return true
 		}

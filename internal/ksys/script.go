@@ -24,8 +24,10 @@ const (
 	// LogFile is rotated when it has logLimit bytes, and logKeep old files are kept. Our choice.
 	logLimit = 1 << 20
 	logKeep  = 3
-	// loggerLimit bounds one run of logger(1). Our choice.
+	// loggerLimit bounds one run of logger(1) or errlogger. Our choice.
 	loggerLimit = 2 * time.Second
+	// maxAlert is the longest message that errlogger takes, in bytes.
+	maxAlert = 1024
 )
 
 // Machine holds the system access that the KSYS programs need besides platform.Env.
@@ -49,12 +51,23 @@ type Script struct {
 	Env      platform.Env
 	Commands Commands
 	Store    Store
+	Spare    Spare
 	Self     Identity
 	// Boot identifies the current boot, and is "-" if this system cannot tell. It is "" until bootID has looked it up.
 	Boot string
 	PID  int
 	// Log takes one line for the log; it never fails.
 	Log func(level slog.Level, text string)
+
+	configFaults []string
+	// notRoot says that the caller may not use the state directory, and so cannot start the daemon either.
+	notRoot bool
+	// flagless says that the startup monitor is starting the daemon, because it cannot keep a flag file.
+	flagless bool
+	// alerts are what a person must see. They go to AIX's error log at the end of the call.
+	alerts []string
+	// standsInFor is the leader if the script looks after the daemon of that other node, and otherwise "".
+	standsInFor string
 
 	startedAt time.Time
 	budget    time.Duration
@@ -75,22 +88,22 @@ func NewScript(env platform.Env, m Machine, name string, settings ...string) *Sc
 	for i := 0; i < len(settings); i += 2 {
 		if key, value := settings[i], settings[i+1]; value != "" {
 			if err := config.set(key, value); err != nil {
-				faults = errors.Join(faults, fmt.Errorf("parameter %s = %q: %w: %v", key, value, ErrConfig, err))
+				faults = append(faults, fmt.Errorf("parameter %s = %q: %w", key, value, err))
 			}
 		}
 	}
 	s.Config, s.Commands = config, Commands{Runner: env.Runner, Dirs: config.Path}
 	s.Log = s.logTo(m.AppendLog)
-	if faults != nil {
-		for _, line := range strings.Split(faults.Error(), "\n") {
-			s.warn(line)
-		}
+	for _, fault := range faults {
+		s.configFaults = append(s.configFaults, fault.Error())
+		s.warn(fault.Error())
 	}
 	host, err := env.Hostname()
 	if err != nil {
 		s.fault("cannot determine the host name: " + err.Error())
 	}
 	s.Self = Identity{Names: NodeNames(config.Node, host), ID: nodeID(env.FS)}
+	s.Spare = spareDir{files: env.FS, open: m.OpenStore}
 	s.Store, err = m.OpenStore(env.FS.Path(config.StateDir))
 	if err != nil {
 		// The script goes on as far as it can without a state directory. Only the text of the error is kept, so that
@@ -101,6 +114,7 @@ func NewScript(env platform.Env, m Machine, name string, settings ...string) *Sc
 		case isUnsafe(err):
 			fmt.Fprintf(env.Stderr, "%s: %v\n", name, err)
 		case !m.Root && errors.Is(err, fs.ErrPermission):
+			s.notRoot = true
 			fmt.Fprintf(env.Stderr, "%s: %v; run the command as root\n", name, err)
 		}
 	}
@@ -131,9 +145,23 @@ func (s *Script) logTo(appendLine func(string, string, int64, int) error) func(s
 	}
 }
 
-// crit is for what root must see, such as a planted file or a leader that
-// nobody can name.
-func (s *Script) crit(text string)   { s.Log(platform.LevelCrit, text) }
+// crit is for what needs a person, such as a planted file or a leader that nobody can name.
+func (s *Script) crit(text string) {
+	s.Log(platform.LevelCrit, text)
+	s.alerts = append(s.alerts, text)
+}
+
+// raiseAlerts writes the alerts to AIX's error log, which errpt shows. Unlike syslog, that needs no configuration.
+func (s *Script) raiseAlerts(ctx context.Context) {
+	if len(s.alerts) == 0 {
+		return
+	}
+	text := "KSYS: " + s.Name + ": " + strings.Join(s.alerts, "; ")
+	text = strings.ToValidUTF8(text[:min(len(text), maxAlert)], "")
+	// Linux has no such command, and the text is in the logs anyway.
+	_, _ = s.Commands.Run(ctx, loggerLimit, "errlogger", text)
+}
+
 func (s *Script) fault(text string)  { s.Log(slog.LevelError, text) }
 func (s *Script) warn(text string)   { s.Log(slog.LevelWarn, text) }
 func (s *Script) inform(text string) { s.Log(slog.LevelInfo, text) }
@@ -211,6 +239,7 @@ func (s *Script) run(ctx context.Context, script func(ctx context.Context) error
 	s.startedAt = s.now()
 	s.linePrefix = func() string { return "node=" + s.Node() }
 	s.interrupted = func() error { return nil }
+	s.alerts, s.standsInFor = nil, ""
 	defer s.unlock()
 	err := script(ctx)
 	var end *exitError
@@ -231,6 +260,7 @@ func (s *Script) run(ctx context.Context, script func(ctx context.Context) error
 	if !end.quiet {
 		s.Log(level, fmt.Sprintf("%v rc=%d", end, end.code))
 	}
+	s.raiseAlerts(ctx)
 	return end.code
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -53,8 +52,8 @@ func TestStartup_Table(t *testing.T) {
 		{"cut off", func(g *rig) { g.flag(FlagStarted); g.mem.files[FlagFile] = g.mem.files[FlagFile][:40] },
 			StartupReplaced, StartupReplaced, FlagRequested},
 		{"unsafe", func(g *rig) { g.mem.unsafe[FlagFile] = true }, StartupReplaced, StartupReplaced, FlagRequested},
-		{"disk full", func(g *rig) { g.mem.full = true }, ExitStateDir, ExitStateDir, ""},
-		{"no state folder", func(g *rig) { g.Store = unusableStore{errFull} }, ExitStateDir, ExitStateDir, ""},
+		{"not root", func(g *rig) { g.Store, g.notRoot = unusableStore{errFull}, true }, ExitStateDir, ExitStateDir,
+			""},
 	} {
 		for _, policy := range []Policy{PolicyPaper, PolicyStrict} {
 			t.Run(tc.name+"/"+string(policy), func(t *testing.T) {
@@ -83,6 +82,29 @@ func TestStartup_Table(t *testing.T) {
 	}
 }
 
+// Without a flag file, the monitor restarts the daemon itself, unless the group is online here already.
+func TestStartup_WithoutFlag(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		prepare      func(g *rig)
+		code, starts int
+	}{
+		"disk full":       {func(*rig) {}, ExitOK, 1},
+		"no state folder": {func(g *rig) { g.Store = unusableStore{errFull} }, ExitOK, 1},
+		"strict":          {func(g *rig) { g.Config.Policy = PolicyStrict }, ExitOK, 1},
+		"not the leader":  {func(g *rig) { g.sys.leader = leaderIs("n2") }, StartNotLeader, 0},
+		"called by hand":  {func(g *rig) { g.sys.powerHA = "ksysRG:ONLINE:n1:" }, ExitOK, 0},
+		"starts fail":     {func(g *rig) { g.sys.failStarts, g.sys.powerHA = 2, "ksysRG:ACQUIRING:n1:" }, ExitOK, 2},
+	} {
+		g := newRig(t)
+		g.mem.full = true
+		tc.prepare(g)
+		if code := g.Startup(t.Context()); code != tc.code || g.count("start") != tc.starts {
+			t.Errorf("%s: exit status %d after %q", name, code, g.sys.calls)
+		}
+	}
+}
+
 func TestStart_Sequences(t *testing.T) {
 	t.Parallel()
 	acquiring := func(g *rig) { g.sys.failStarts, g.sys.powerHA = 2, "ksysRG:ACQUIRING:n1:" }
@@ -96,8 +118,8 @@ func TestStart_Sequences(t *testing.T) {
 		check   func(t *testing.T, g *rig)
 	}{
 		{"active daemon on the leader is restarted", func(g *rig) {}, ExitOK,
-			"leader domain status stop status status start status status status status leader domain", FlagStarted,
-			func(t *testing.T, g *rig) {
+			"leader domain status stop status status status status start status status status status leader domain",
+			FlagStarted, func(t *testing.T, g *rig) {
 				if g.sys.pid == 100 || g.sys.state != "active" {
 					t.Errorf("daemon %s %d", g.sys.state, g.sys.pid)
 				}
@@ -122,19 +144,19 @@ func TestStart_Sequences(t *testing.T) {
 			}},
 		{"stopping already: no second normal request", func(g *rig) {
 			g.sys.state, g.sys.until, g.sys.next = "stopping", g.env.Clock.Now().Add(3*time.Second), "inoperative"
-		}, ExitOK, "leader domain status status status status start status status status status leader domain",
-			FlagStarted, nil},
+		}, ExitOK, "leader domain status status status status status status status start " +
+			"status status status status leader domain", FlagStarted, nil},
 		{"not leader, daemon active", func(g *rig) { g.sys.leader = leaderIs("n2") }, StartNotLeader,
-			"leader leader status", FlagRejected, nil},
+			"leader leader clRGinfo status", FlagRejected, nil},
 		{"not leader, daemon down is started", func(g *rig) { g.sys.leader = leaderIs("n2"); down(g) }, StartNotLeader,
-			"leader leader status start", FlagRejected, func(t *testing.T, g *rig) {
+			"leader leader clRGinfo status start", FlagRejected, func(t *testing.T, g *rig) {
 				if g.sys.state != "active" {
 					t.Errorf("daemon is %s", g.sys.state)
 				}
 			}},
 		{"not leader, the paper's single look",
 			func(g *rig) { g.sys.leader = leaderIs("n2"); g.Config.LeaderConfirm = 0 }, StartNotLeader,
-			"leader status", FlagRejected, nil},
+			"leader clRGinfo status", FlagRejected, nil},
 		{"dead leader, then this node 3 s later", func(g *rig) {
 			g.sys.leader = func(since time.Duration) (string, uint64, error) {
 				if since < 3*time.Second {
@@ -221,7 +243,8 @@ func TestStart_Sequences(t *testing.T) {
 					t.Errorf("waited %v", g.took())
 				}
 			}},
-		{"state folder unusable", func(g *rig) { g.Store = unusableStore{errFull} }, ExitStateDir, "",
+		{"state folder unusable", func(g *rig) { g.Store = unusableStore{errFull} }, ExitOK, "", FlagRequested, nil},
+		{"not root", func(g *rig) { g.Store, g.notRoot = unusableStore{errFull}, true }, ExitStateDir, "",
 			FlagRequested, nil},
 		{"stop during start", func(g *rig) {
 			g.sys.onCall = func(c string) {
@@ -282,7 +305,7 @@ func TestStop_Sequences(t *testing.T) {
 		want    int
 		calls   string
 	}{
-		{"active", func(*rig) {}, ExitOK, "status stop status status"},
+		{"active", func(*rig) {}, ExitOK, "status stop status status status status"},
 		{"down", func(g *rig) { g.sys.state, g.sys.pid = "inoperative", 0 }, ExitOK, "status"},
 		{"not defined", func(g *rig) { g.sys.state = "absent" }, ExitOK, "status"},
 		{"stuck", func(g *rig) { g.sys.stuck = true }, StopStuck, ""},
@@ -291,11 +314,11 @@ func TestStop_Sequences(t *testing.T) {
 			"status status status status"},
 		{"mode none", func(g *rig) { g.Config.StopMode = StopModeNone }, ExitOK, ""},
 		{"mode restart", func(g *rig) { g.Config.StopMode = StopModeRestart }, ExitOK,
-			"status stop status status start"},
+			"status stop status status status status start"},
 		{"mode restart, start fails", func(g *rig) {
 			g.Config.StopMode = StopModeRestart
 			g.sys.startErr = errGarbage
-		}, ExitOK, "status stop status status start"},
+		}, ExitOK, "status stop status status status status start"},
 		{"RMC keeps starting it", func(g *rig) { g.sys.respawn = true }, ExitOK, ""},
 		{"lock held", func(g *rig) { g.mem.holder = "applet=startksys\n" }, ExitLocked, ""},
 		{"start script gives up while we wait", func(g *rig) {
@@ -305,9 +328,9 @@ func TestStop_Sequences(t *testing.T) {
 					g.mem.holder = ""
 				}
 			}
-		}, ExitOK, "status stop status status"},
+		}, ExitOK, "status stop status status status status"},
 		{"state folder unusable: the work goes on", func(g *rig) { g.Store = unusableStore{errFull} }, ExitOK,
-			"status stop status status"},
+			"status stop status status status status"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -319,16 +342,14 @@ func TestStop_Sequences(t *testing.T) {
 			if got != tc.want {
 				t.Errorf("exit status %d, want %d: %s\nlog %q", got, tc.want, g.env.Stdout, g.log)
 			}
-			if calls := strings.Join(g.sys.calls, " "); tc.calls != "" && calls != tc.calls {
+			if calls := strings.Join(g.sys.calls, " "); tc.calls != "" && calls != "leader domain "+tc.calls {
 				t.Errorf("calls\n%s\nwant\n%s", calls, tc.calls)
-			}
-			if slices.Contains(g.sys.calls, "leader") {
-				t.Error("the stop script asked for the leader")
 			}
 			if _, ok := g.mem.files[CancelFile]; ok {
 				t.Error("the request to give up is still there")
 			}
-			if g.Store == Store(g.mem) && tc.want != ExitLocked && len(g.mem.files) != 0 {
+			forgotten := g.flagState() == "" && g.counter() == Counter{Loaded: noneLoaded}
+			if g.Store == Store(g.mem) && tc.want != ExitLocked && !forgotten {
 				t.Errorf("files left: %v", g.mem.files)
 			}
 			if g.took() > StopBudget {
@@ -462,12 +483,16 @@ func TestLongrun_LockAndProbe(t *testing.T) {
 func TestLongrun_CommandsAndLog(t *testing.T) {
 	t.Parallel()
 	g := newRig(t)
-	for range 61 {
+	for minute := range 61 {
 		g.sys.calls = nil
 		if got := g.Longrun(t.Context()); got != ExitOK {
 			t.Fatalf("exit status %d", got)
 		}
-		if d := cmp.Diff([]string{"status", "leader", "domain", "probe"}, g.sys.calls); d != "" {
+		want := []string{"status", "leader", "domain", "probe"}
+		if minute == 60 {
+			want = append(want, "clRGinfo") // It lists the nodes for the hourly check of their files.
+		}
+		if d := cmp.Diff(want, g.sys.calls); d != "" {
 			t.Fatalf("commands (-want +got):\n%s", d)
 		}
 		g.env.Clock.Advance(time.Minute)

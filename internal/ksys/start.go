@@ -40,25 +40,32 @@ const (
 
 // Start is startksys, the start script. On the group leader it restarts the daemon even if it is active, because only
 // a restart loads what was configured on the other node. On other nodes it makes sure that the daemon is running, and
-// then fails, so that PowerHA moves the group on.
+// then fails, so that PowerHA moves the group on. standin.go has the exception.
 func (s *Script) Start(ctx context.Context) int { return s.run(ctx, s.start) }
 
 func (s *Script) start(ctx context.Context) error {
 	s.linePrefix = func() string { return "node=" + s.Node() + " leader=" + s.leader.String() }
 	s.interrupted = s.startInterrupted
 	s.budget = StartBudget
-	if err := s.lock(ctx, startLockWait); err != nil {
+	if err := s.lock(ctx, startLockWait); errors.Is(err, errStateDir) && !s.notRoot {
+		s.fault("starting without the lock")
+	} else if err != nil {
 		return err
 	}
-	s.resetCounter() // The monitor forgets what it knew about the previous daemon.
+	s.resetCounter(noneLoaded) // The monitor forgets what it knew about the previous daemon.
 
 	if err := s.findLeader(ctx); err != nil {
 		return err
 	}
 	switch {
 	case s.leader.Where == LeaderRemote:
-		s.inform("the group leader is " + s.leader.Name + ", so the resource group moves on")
-		return s.standBy(ctx, exitError{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
+		if need, _ := s.askLeader(ctx); need != needStandIn {
+			s.inform("the group leader is " + s.leader.Name + ", so the resource group moves on")
+			return s.standBy(ctx, exitError{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
+		}
+		s.inform("the group leader " + s.leader.Name + " cannot take the resource group now, so this node stands in")
+		s.logError(s.Commands.StartDaemon(ctx, s.limit(RequestLimit))) // This node may be the next leader.
+		s.standsInFor = s.leader.Name
 	case s.leader.Where == LeaderUnknown && s.Config.AssumeLocal:
 		s.crit("group leader " + s.leader.String() + ": continuing as the leader, as configured")
 	case s.leader.Where == LeaderUnknown:
@@ -98,7 +105,8 @@ func (s *Script) start(ctx context.Context) error {
 func (s *Script) leaveToMonitor(ctx context.Context, why string) error {
 	// Only a start by PowerHA has a monitor behind it: the group is being acquired, and the startup monitor has made
 	// the flag file. Any other start fails, as does one for which clRGinfo gives no answer.
-	if states, _ := s.groupStates(ctx); !anyInState(states, "ACQUIRING") || s.Flag(ctx).Verdict != FlagFresh {
+	requested := s.flagless || s.Flag(ctx).Verdict == FlagFresh
+	if states, _ := s.groupStates(ctx); !anyInState(states, "ACQUIRING") || !requested {
 		return s.exitFailed(StartNotActive, why)
 	}
 	s.crit(DaemonName + " did not start (" + why + "); the monitor will try again; see errpt for the cause")
@@ -116,18 +124,29 @@ func (s *Script) startInterrupted() error {
 	return nil
 }
 
-// confirmLeader ends the start, successfully only if this node is still the leader. The cluster may have split during
-// the restart, and a node in the half without quorum must not report success.
+// confirmLeader ends the start, successfully only if this node is still the leader, or has to stand in for it. The
+// cluster may have split during the restart, and a node in the half without quorum must not report success.
 func (s *Script) confirmLeader(ctx context.Context, verdict, text string) error {
+	restarted := s.leader.Name
+	succeed := func() error {
+		s.resetCounter(ShortName(restarted)) // If the leader has changed, the monitor restarts the new one's daemon.
+		return s.end(exitError{code: ExitOK, verdict: verdict, text: text, flag: FlagStarted})
+	}
 	for began := s.now(); ; {
 		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
 		switch {
 		case s.leader.Where == LeaderRemote:
+			if s.standsInFor != "" {
+				return succeed()
+			}
+			if need, _ := s.askLeader(ctx); need == needStandIn {
+				return succeed()
+			}
 			return s.end(exitError{
 				code: StartLeaderMoved, verdict: "FAIL", text: "leader moved during the start", flag: FlagRejected,
 			})
 		case s.leader.Where == LeaderLocal || s.Config.AssumeLocal:
-			return s.end(exitError{code: ExitOK, verdict: verdict, text: text, flag: FlagStarted})
+			return succeed()
 		case s.now().Sub(began) >= recheckTimeout:
 			s.crit("group leader " + s.leader.String() + " after the restart")
 			return s.exitFailed(StartLeaderUnknown, "leader unknown after the restart")
@@ -218,7 +237,7 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 			}
 			starts++
 			asked, active = s.now(), time.Time{}
-			err := s.Commands.StartDaemon(ctx, s.limit(RequestLimit))
+			err := s.daemonNode().StartDaemon(ctx, s.limit(RequestLimit))
 			if errors.Is(err, fs.ErrNotExist) {
 				return 0, s.exitFailed(ExitMissing, "startsrc is missing")
 			} else if err != nil {
@@ -230,7 +249,7 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 		if err := s.sleep(ctx, pollEvery); err != nil {
 			return 0, err
 		}
-		d = s.Commands.Daemon(ctx, s.limit(QueryLimit))
+		d = s.daemonNode().Daemon(ctx, s.limit(QueryLimit))
 		isNewProcess := active.IsZero() || d.PID != pid
 		if d.State == DaemonActive && isNewProcess {
 			pid, active = d.PID, s.now()

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 )
 
 // flagRounds bounds how often a flag file is created, lost to another call
@@ -29,7 +30,7 @@ func (s *Script) startup(ctx context.Context) error {
 		satisfiesPolicy := s.Config.Policy != PolicyStrict || flag.State == FlagStarted
 		switch {
 		case flag.Err != nil:
-			return s.stateDirUnusable(flag.Err)
+			return s.startWithoutFlag(ctx, flag.Err)
 		case flag.Verdict == FlagFresh && satisfiesPolicy:
 			return &exitError{code: ExitOK, verdict: "OK", text: "flag=" + string(flag.State)}
 		case flag.Verdict == FlagFresh:
@@ -49,10 +50,26 @@ func (s *Script) startup(ctx context.Context) error {
 		case err == nil:
 			return created
 		case !errors.Is(err, fs.ErrExist):
-			return s.stateDirUnusable(err)
+			return s.startWithoutFlag(ctx, err)
 		}
 		// Another call was faster: its file decides.
 	}
-	s.fault("the flag file keeps appearing and disappearing")
-	return &exitError{code: ExitStateDir, verdict: "FAIL", text: "flag=unstable"}
+	return s.startWithoutFlag(ctx, errors.New("the flag file can be neither used nor replaced"))
+}
+
+// startWithoutFlag is for a node that cannot keep a flag file, such as one with a full disk. The monitor could not
+// tell its first call from the later ones, and would fail for ever. So it does the work of the start script itself.
+func (s *Script) startWithoutFlag(ctx context.Context, cause error) error {
+	if s.notRoot {
+		return s.stateDirUnusable(cause)
+	}
+	s.crit("cannot keep a flag file in " + s.Config.StateDir + ": " + cause.Error())
+	s.budget = StartBudget
+	// A call by hand must not restart a daemon that is at work.
+	states, _ := s.groupStates(ctx)
+	if slices.ContainsFunc(states, func(g GroupState) bool { return g.State == "ONLINE" && s.Self.Is(g.Node, 0) }) {
+		return &exitError{code: ExitOK, verdict: "OK", text: "statedir=unusable group=online"}
+	}
+	s.flagless = true
+	return s.start(ctx)
 }

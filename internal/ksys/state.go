@@ -34,7 +34,7 @@ type unusableStore struct{ err error }
 
 func (u unusableStore) Read(string) ([]byte, time.Time, error) { return nil, time.Time{}, u.err }
 func (u unusableStore) Create(string, []byte) error            { return u.err }
-func (u unusableStore) Replace(string, []byte) error           { return nil }
+func (u unusableStore) Replace(string, []byte) error           { return u.err }
 func (u unusableStore) Remove(string) error                    { return nil }
 func (u unusableStore) Lock(string, string) (func(), error)    { return nil, u.err }
 func (u unusableStore) Holder(string) (string, bool, error)    { return "", false, nil }
@@ -160,7 +160,7 @@ func (s *Script) unlock() {
 	}
 }
 
-// errStateDir ends a script that cannot do without the state folder.
+// errStateDir says that the state folder cannot be used. It ends only a script that root has not called.
 var errStateDir error = &exitError{code: ExitStateDir, verdict: "FAIL", text: "statedir=unusable"}
 
 func (s *Script) stateDirUnusable(err error) error {
@@ -217,27 +217,4 @@ func (s *Script) cancelled() bool {
 	_, held, err := s.Store.Holder(CancelFile)
 	s.logError(err)
 	return held
-}
-
-// counter returns what the last call of the long-running monitor has saved. If that cannot be read, it starts over.
-func (s *Script) counter() Counter {
-	data, _, err := s.Store.Read(CounterFile)
-	if err != nil {
-		return Counter{}
-	}
-	return ParseCounter(data)
-}
-
-// resetCounter forgets what the monitor knew about the previous daemon. It keeps the fact that the monitor has
-// reported a failure, because PowerHA remembers that too, and the number of hangs.
-func (s *Script) resetCounter() {
-	old := s.counter()
-	kept := Counter{Hangs: old.Hangs}
-	if old.Verdict == "FAIL" {
-		kept.Verdict = old.Verdict
-	}
-	s.remove(CounterFile)
-	if kept != (Counter{}) {
-		s.logError(s.Store.Replace(CounterFile, kept.Encode()))
-	}
 }

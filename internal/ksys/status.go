@@ -55,6 +55,9 @@ type NodeView struct {
 	ProbeWhy string
 	// Leader is the group leader that the node names, "" when unknown.
 	Leader string
+	// Faults are what is wrong with the node's files. FaultsWhy, if set, says why it could not be asked for them.
+	Faults    []string
+	FaultsWhy string
 }
 
 // Health is the result of a check.
@@ -95,6 +98,8 @@ var checks = []struct {
 	{"C5", "KSYS daemons", (*checker).checkDaemons},
 	{"C6", "KSYS configuration", (*checker).checkKsys},
 	{"C7", "flag file", (*checker).checkFlag},
+	{"C8", "files and settings", (*checker).checkFiles},
+	{"C9", "takeover", (*checker).checkTakeover},
 }
 
 // finding returns the result of a check with a single finding.
@@ -383,7 +388,7 @@ func (ck *checker) checkDaemons() Check {
 	for _, n := range ck.names {
 		v := ck.views[n]
 		ifDown := HealthWarn
-		if n == ck.owner || ck.preconfig {
+		if n == ck.owner || n == ck.nodeOf(ck.leader) || ck.preconfig {
 			ifDown = HealthFail
 		}
 		switch {
@@ -421,20 +426,23 @@ func (ck *checker) checkKsys() Check {
 	return Check{}
 }
 
-// checkFlag checks that there is no flag file on this node, unless it is acquiring.
+// checkFlag checks that there is no flag file on this node, unless the group has just come here. The long-running
+// monitor removes the file only after the stabilization interval.
 func (ck *checker) checkFlag() Check {
 	state := ck.states[ck.nodeOf(ck.o.Local)]
 	switch {
 	case !ck.o.FlagKnown:
 		return finding(HealthUnknown, "cannot read the state directory")
-	case ck.o.Flag == FlagAbsent, ck.o.Flag == FlagFresh && state == "ACQUIRING":
+	case ck.o.Flag == FlagAbsent, ck.o.Flag == FlagFresh && (state == "ACQUIRING" || state == "ONLINE"):
 		return Check{}
 	}
 	return finding(HealthWarn, "%s flag file on %s", ck.o.Flag, FirstLabel(ck.o.Local))
 }
 
 // JSON is the report as one document with a line end.
-func (r Report) JSON() []byte {
+func (r Report) JSON() []byte { return document(r) }
+
+func document[R Report | SelfTestReport](r R) []byte {
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		panic(err) // plain data

@@ -24,9 +24,9 @@ const (
 	maxRespawns = 1
 )
 
-// Stop is stopksys, the stop script. It works without RSCT and without a
-// cluster manager, and it never asks for the leader: a node that lost the group
-// must be able to stop driving recoveries whatever else is broken.
+// Stop is stopksys, the stop script. It spares the daemon of a node that is known not to be the leader: that one
+// drives no recoveries, and is needed when the leader goes. Without an answer from RSCT it stops the daemon, because
+// a node that lost the group must be able to stop driving recoveries whatever else is broken.
 func (s *Script) Stop(ctx context.Context) int { return s.run(ctx, s.stop) }
 
 func (s *Script) stop(ctx context.Context) error {
@@ -49,9 +49,12 @@ func (s *Script) stop(ctx context.Context) error {
 
 	// Make the monitors forget the last start request, and what they knew about the daemon that is about to end.
 	s.remove(FlagFile)
-	s.resetCounter()
+	s.resetCounter(noneLoaded)
 	if s.Config.StopMode == StopModeNone { // The administrator wants the daemon to be left running.
 		return s.exitOK("stop_mode=none")
+	}
+	if leader := s.Commands.Leader(ctx, lookupLimit, s.Self); leader.Where == LeaderRemote {
+		return s.exitOK("leader=" + leader.Name + " vmr=left on standby")
 	}
 	d, err := s.knownDaemon(ctx)
 	if err != nil {
@@ -96,6 +99,7 @@ const (
 	cancelAfter  = 30 * time.Second
 	cancelWait   = 35 * time.Second
 	pollEvery    = time.Second
+	stopPoll     = pollEvery / 2 // KSYS is out of service until the end of the process is seen.
 	stateRetry   = 2 * time.Second
 	stateRetries = 3
 )
@@ -117,7 +121,7 @@ func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon
 	// step is the cancel. Other errors of stopsrc are only logged, because the polled state decides.
 	silent := false
 	request := func(force string) error {
-		err := s.Commands.StopDaemon(ctx, s.limit(RequestLimit), force)
+		err := s.daemonNode().StopDaemon(ctx, s.limit(RequestLimit), force)
 		silent = errors.Is(err, context.DeadlineExceeded)
 		if errors.Is(err, fs.ErrNotExist) {
 			return errNoStopsrc
@@ -131,10 +135,10 @@ func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon
 		err = request("")
 	}
 	for forced := false; err == nil; {
-		if err := s.sleep(ctx, pollEvery); err != nil {
+		if err := s.sleep(ctx, stopPoll); err != nil {
 			return d, err
 		}
-		d = s.Commands.Daemon(ctx, s.limit(QueryLimit))
+		d = s.daemonNode().Daemon(ctx, s.limit(QueryLimit))
 		waited := s.now().Sub(began)
 		respawned := d.State == DaemonActive && d.PID != 0 && d.PID != pid
 		if pid == 0 { // lssrc has not shown the old process so far.
@@ -168,7 +172,7 @@ func (s *Script) stopDaemon(ctx context.Context, d Daemon, respawns int) (Daemon
 // knownDaemon asks for the daemon's state until it is known, a few times.
 func (s *Script) knownDaemon(ctx context.Context) (Daemon, error) {
 	for tries := 0; ; tries++ {
-		d := s.Commands.Daemon(ctx, s.limit(QueryLimit))
+		d := s.daemonNode().Daemon(ctx, s.limit(QueryLimit))
 		switch {
 		case d.State != DaemonUnknown:
 			return d, nil

@@ -34,6 +34,7 @@ import (
 //	< at 5 ...                            does one of the above at that second
 //	< run start                           runs a script; "< wait 60" lets time pass
 //
+// On another node, the leader is "other", and the other commands have "their-" in front of their names.
 // An answer is "missing", "hangs", "refuses TEXT" or a text. "+3" in front of it takes three seconds.
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
@@ -69,7 +70,8 @@ func TestTranscripts(t *testing.T) {
 
 var shortNames = map[string]string{
 	"lssrc -s": "status", "lssrc -ls IBM.ConfigRM": "leader", "lsrpdomain": "domain", "lssrc -ls IBM.VMR": "probe",
-	"startsrc": "start", "stopsrc": "stop", "clRGinfo": "groups", "clmgr": "clmgr", "cl_rsh": "other", "ps": "ps",
+	"startsrc": "start", "stopsrc": "stop", "clRGinfo": "groups", "clmgr": "clmgr", "ps": "ps", "errlogger": "errlogger",
+	"lssrc -ls clstrmgrES": "manager", ScriptDir: "files",
 }
 
 // situation is the clock, the commands and the state folder of a script in TestTranscripts.
@@ -97,6 +99,7 @@ func newSituation(t *testing.T, env platform.Env, out io.Writer) *situation {
 	return &situation{memory: newMemory(clock), Clock: clock, t: t, env: env, out: out, config: DefaultConfig(),
 		due: map[int]string{}, broken: map[string]bool{}, answers: map[string]string{
 			"status": "active 100", "leader": "n1", "domain": "Online", "groups": "missing", "ps": "100 1 0:00",
+			"their-status": "active 200", "their-domain": "Online", "their-manager": "Current state: ST_INIT",
 			"clmgr": `RESTARTCOUNT="1"\nRESTARTINTERVAL="198"`,
 		}}
 }
@@ -168,7 +171,8 @@ func (s *situation) run(name string) {
 	env := s.env
 	env.Clock, env.Stdout, env.Stderr = s, io.Discard, &stderr
 	script := &Script{Name: name, Config: s.config, Env: env, Commands: Commands{Runner: s, Dirs: []string{"/bin"}},
-		Store: s, Self: Identity{Names: []string{"n1"}}, Boot: "boot-1", PID: 7,
+		Store: s, Spare: unusableStore{errFull},
+		Self: Identity{Names: []string{"n1"}}, Boot: "boot-1", PID: 7,
 		Log: func(l slog.Level, text string) { s.say(platform.LevelName(l) + ": " + text) }}
 	before := fmt.Sprint(s.files[FlagFile])
 	code := map[string]func(context.Context) int{
@@ -193,15 +197,20 @@ func (s *situation) run(name string) {
 // Run answers a command, and records it if it is a request.
 func (s *situation) Run(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
 	line, name, answer := path.Base(cmd.Path)+" "+strings.Join(cmd.Args[1:], " "), "", ""
+	command, key := line, ""
+	if path.Base(cmd.Path) == "cl_rsh" {
+		command, key = strings.Join(cmd.Args[2:], " "), "their-"
+	}
 	for prefix, short := range shortNames {
-		if strings.HasPrefix(line, prefix) {
+		if strings.HasPrefix(command, prefix) {
 			name = short
 		}
 	}
-	if name == "start" || name == "stop" {
+	key = strings.Replace(key+name, "their-leader", "other", 1)
+	if name == "start" || name == "stop" || name == "errlogger" {
 		s.say(line)
 	}
-	for i, part := range strings.Split(s.answers[name], " | ") {
+	for i, part := range strings.Split(s.answers[key], " | ") {
 		if first, rest, _ := strings.Cut(part, " "); i == 0 {
 			answer = part
 		} else if from, _ := strconv.Atoi(first); from <= s.second() {
@@ -226,7 +235,7 @@ func (s *situation) Run(_ context.Context, cmd platform.Cmd) (platform.Result, e
 		answer = "0513-085"
 	case name == "status":
 		answer = "IBM.VMR rsct_rm " + rest + " " + word
-	case name == "leader", name == "other":
+	case name == "leader":
 		answer = "GroupLeader: " + word
 	case name == "domain":
 		answer = "Name OpState\nd " + word + " 3 No 1 2"

@@ -269,13 +269,13 @@ var levels = []struct{ prefix, level string }{{"cluster.es.", "7.1.3"}, {"ksys."
 // prefix is the command that gets there.
 func (r *creator) checkFilesets(where string, prefix ...string) bool {
 	good := true
-	optional := "ksys.main.msg.en_US.cmds"
-	for _, name := range append(ksys.Filesets(r.o.Type), optional) {
+	optional := ksys.OptionalFilesets(r.o.Type)
+	for _, name := range append(ksys.Filesets(r.o.Type), optional...) {
 		ran := r.exec(queryLimit, append(slices.Clone(prefix), "lslpp", "-lc", name)...)
 		f, ok := ksys.FindFileset(ran.Stdout, name)
 		installed := ok && !f.Broken && ran.Code == 0
 		switch {
-		case !installed && name == optional:
+		case !installed && slices.Contains(optional, name):
 			r.printStderr("warning: fileset " + name + " is not installed" + where)
 		case !installed:
 			good = false
@@ -841,7 +841,8 @@ func (r *creator) bringOnline() (string, error) {
 	}
 	argv := []string{clmgr, "online", "cluster"}
 	if !r.o.PaperOutput { // The paper's script leaves both attributes out, and clmgr says so.
-		argv = append(argv, "WHEN=now", "MANAGE=auto")
+		// After an orderly shutdown no other node takes the group, so PowerHA must also start at each boot.
+		argv = append(argv, "WHEN=both", "MANAGE=auto")
 	}
 	return "ok", r.apply(longLimit, argv...)
 }

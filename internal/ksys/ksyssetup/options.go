@@ -244,7 +244,7 @@ func (o *Options) staticFaults() []string {
 
 // scripts are the four programs that PowerHA calls, in the order of the file collection, which is PowerHA's list of
 // files to copy to all nodes.
-var scripts = []string{"longrunmonksys", "startupmonksys", "startksys", "stopksys"}
+var scripts = ksys.Scripts()
 
 func scriptPath(name string) string { return path.Join(ksys.ScriptDir, name) }
 

@@ -209,6 +209,7 @@ func (r *remover) deleteFiles() (string, error) {
 	for _, f := range []string{ksys.FlagFile, ksys.LockFile, ksys.CounterFile, ksys.CancelFile} {
 		r.remove(r.o.StateDir + "/" + f)
 	}
+	r.remove(ksys.SpareDir + "/" + ksys.CounterFile)
 	// Only the package installs the script phaksyssetup. If that exists, all the scripts belong to the package.
 	if _, err := r.Env.FS.Stat(scriptPath("phaksyssetup")); err == nil {
 		return "ok", nil

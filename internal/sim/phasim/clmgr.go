@@ -34,7 +34,7 @@ const (
 // actions and classes of clmgr that are simulated; abbreviations count when
 // they are unambiguous, in any case.
 var (
-	clmgrActions = []string{"query", "add", "modify", "delete", "sync", "verify", "online", "offline"}
+	clmgrActions = []string{"query", "add", "modify", "delete", "sync", "verify", "online", "offline", "move"}
 	clmgrClasses = []string{"cluster", "site", "node", "repository", "application_controller", "application_monitor",
 		"resource_group", "file_collection"}
 )
@@ -42,7 +42,11 @@ var (
 // expand returns the word that s abbreviates, or "" if there is none, or more than one.
 func expand(s string, words []string) string {
 	s = strings.ToLower(s)
-	if word, ok := map[string]string{"q": "query", "cl": "cluster", "rg": "resource_group"}[s]; ok {
+	aliases := map[string]string{
+		"q": "query", "cl": "cluster", "rg": "resource_group", "start": "online", "stop": "offline",
+		"synchronize": "sync",
+	}
+	if word := aliases[s]; slices.Contains(words, word) {
 		return word
 	}
 	found := ""
@@ -93,11 +97,16 @@ func (w *World) clmgr(c Call, n *Node, args []string) Answer {
 	if w.Cluster == nil && !createsCluster {
 		return Answer{Stderr: "ERROR: no cluster is defined.\n", Code: 1}
 	}
-	if class == "cluster" {
+	startsOrStops := action == "online" || action == "offline"
+	switch {
+	case class == "cluster":
 		return w.clmgrCluster(c, n, action, name, attrs)
-	}
-	if class == "node" && action == "query" {
+	case class == "node" && action == "query":
 		return w.queryNode(name)
+	case class == "node" && startsOrStops:
+		return w.clmgrNode(n, action, name, attrs)
+	case class == "resource_group" && (startsOrStops || action == "move"):
+		return w.clmgrGroup(n, action, name, attrs)
 	}
 	return w.clmgrObject(n, action, class, name, attrs)
 }
@@ -122,7 +131,10 @@ func (w *World) queryNode(name string) Answer {
 	if n == nil {
 		return notFound(name)
 	}
-	return Answer{Stdout: quoted([]Attr{{"NAME", name}, {"HOSTNAME", w.FQDN(n)}, {"COMMPATH", w.FQDN(n)}})}
+	return Answer{Stdout: quoted([]Attr{
+		{"NAME", name}, {"HOSTNAME", w.FQDN(n)}, {"COMMPATH", w.FQDN(n)},
+		{"START_ON_BOOT", strconv.FormatBool(n.AtBoot)},
+	})}
 }
 
 // isFree reports whether node has a disk, and that is in no volume group. clmgr runs on n, so a name such as hdisk5
@@ -164,27 +176,13 @@ func (w *World) clmgrCluster(c Call, n *Node, action, name string, attrs []Attr)
 	case "online":
 		return w.online(attrs)
 	case "offline":
-		if !w.Cluster.Online {
-			return clmgrError("the cluster is already offline.")
-		}
-		w.Cluster.Online = false
-		for _, m := range w.Nodes {
-			if m.Up {
-				m.Manager, m.JoinAt = "NOT_CONFIGURED", 0
-			}
-		}
-		for _, g := range w.Groups {
-			for _, p := range g.Nodes {
-				w.Place(g.Name, p.Node, "OFFLINE")
-			}
-		}
-		w.Peer.Online = false
-		return Answer{Stdout: "The cluster is now offline.\n", Took: offlineTime}
+		return w.offline(attrs)
 	case "delete":
 		if w.Cluster.Online {
 			return clmgrError("the cluster \"%s\" is online.", w.Cluster.Name)
 		}
 		w.Cluster, w.Objects, w.Groups, w.Peer = nil, nil, nil, Peer{}
+		w.PowerHA, w.Events = PowerHA{Settings: DefaultSettings()}, nil
 		for _, m := range w.Nodes {
 			if m.Up {
 				m.Manager, m.Last = "NOT_CONFIGURED", ""
@@ -385,14 +383,13 @@ func (w *World) online(attrs []Attr) Answer {
 		return Answer{Stdout: b.String(), Stderr: "ERROR: the cluster is not synchronized.\n", Code: 1}
 	}
 	b.WriteString("Verifying Cluster Configuration Prior to Starting Cluster Services.\n")
-	w.Cluster.Online = true
-	w.Peer.Online = true
+	if a := w.clmgrServices("online", w.clusterNodes(), attrs); a.Code != 0 || get(attrs, "WHEN") == "restart" {
+		return a
+	}
 	last := ""
-	for _, m := range w.Cluster.Nodes {
-		node := w.Node(m)
-		fmt.Fprintf(&b, "%s: start_cluster: Starting PowerHA SystemMirror\n", m)
+	for _, node := range w.clusterNodes() {
+		fmt.Fprintf(&b, "%s: start_cluster: Starting PowerHA SystemMirror\n", node.Name)
 		if node.Up {
-			node.Manager = "ST_STABLE"
 			last = strconv.Itoa(node.Number)
 		}
 	}
@@ -402,9 +399,36 @@ func (w *World) online(attrs []Attr) Answer {
 	return Answer{Stdout: b.String(), Took: onlineTime}
 }
 
-// startGroups puts each group that runs nowhere on the leader. It calls no start script, so the group is online at
-// once. Parts are the halves of a split peer domain, and without a split there is exactly one.
+func (w *World) offline(attrs []Attr) Answer {
+	if !w.Cluster.Online && get(attrs, "WHEN") != "restart" {
+		return clmgrError("the cluster is already offline.")
+	}
+	if a := w.clmgrServices("offline", w.clusterNodes(), attrs); a.Code != 0 || w.Cluster.Online {
+		return a
+	}
+	for _, g := range w.Groups {
+		for _, p := range g.Nodes {
+			w.Place(g.Name, p.Node, "OFFLINE")
+		}
+	}
+	w.Peer.Online = false
+	return Answer{Stdout: "The cluster is now offline.\n", Took: offlineTime}
+}
+
+func (w *World) clusterNodes() []*Node {
+	var nodes []*Node
+	for _, host := range w.Cluster.Nodes {
+		nodes = append(nodes, w.Node(host))
+	}
+	return nodes
+}
+
+// startGroups puts each group that runs nowhere on the leader, for a World in which nobody plays PowerHA. A Loop
+// corrects that with its first event. Parts are the halves of a split peer domain.
 func (w *World) startGroups() {
+	if w.PowerHA.Epoch > 0 {
+		return
+	}
 	for _, g := range w.Groups {
 		if !slices.ContainsFunc(g.Nodes, func(p Placement) bool { return p.State != "OFFLINE" }) {
 			w.Place(g.Name, w.Parts[0].Leader, "ONLINE")

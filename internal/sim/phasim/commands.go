@@ -19,8 +19,8 @@ import (
 
 // Names are the commands that are simulated.
 func Names() []string {
-	return []string{"chrsrc", "clRGinfo", "cl_rsh", "clcmd", "clmgr", "ksysmgr", "lslpp", "lspv", "lsrpdomain",
-		"lssrc", "ps", "startrpdomain", "startsrc", "stoprpdomain", "stopsrc"}
+	return []string{"chrsrc", "clRGinfo", "cl_rsh", "clcmd", "clmgr", "errlogger", "errpt", "ksysmgr", "lslpp",
+		"lspv", "lsrpdomain", "lssrc", "ps", "rpm", "shutdown", "startrpdomain", "startsrc", "stoprpdomain", "stopsrc"}
 }
 
 // Files are the nodes' files, by absolute name.
@@ -39,6 +39,8 @@ type Answer struct {
 	Hang bool
 	// Took is the virtual time that it needs.
 	Took time.Duration
+	// Program, if set, is a call of one of our own scripts. The World cannot run those, so the caller must.
+	Program *Call
 }
 
 // Exit statuses of the simulation itself.
@@ -132,12 +134,41 @@ func (w *World) program(c Call, n *Node, name string) (a Answer, found bool) {
 		a = Answer{Stdout: b.String()}
 	case "cl_rsh":
 		a = w.clrsh(c, n, args)
+	case "errlogger", "errpt":
+		a = errorLog(n, name, args)
+	case "shutdown":
+		a = w.shutdown(n, args)
+	case "rpm":
+		a = Answer{Stdout: "haobox-ksys (simulated)\n"}
+		if !slices.Equal(args, []string{"-q", "haobox-ksys"}) {
+			a = Answer{Stderr: "rpm: only -q haobox-ksys is simulated\n", Code: 1}
+		}
+	case "longrunmonksys":
+		a = Answer{Program: &Call{Node: n.Name, Argv: append([]string{name}, args...)}}
 	case "haobox":
 		a = Answer{Stdout: "haobox (simulated)\n"}
 	default:
 		return a, false
 	}
 	return a, true
+}
+
+// errorLog is errlogger, which adds an operator's message to the node's error log, or errpt, which prints them.
+func errorLog(n *Node, name string, args []string) Answer {
+	const limit = 1024
+	text := strings.Join(args, " ")
+	switch {
+	case name == "errpt":
+		var b strings.Builder
+		for _, message := range slices.Backward(n.ErrorLog) {
+			b.WriteString("AA8AB241 T O OPERATOR OPERATOR NOTIFICATION\n" + message + "\n")
+		}
+		return Answer{Stdout: b.String()}
+	case text == "" || len(text) > limit:
+		return Answer{Stderr: "Usage: errlogger Message\n", Code: 1}
+	}
+	n.ErrorLog = append(n.ErrorLog, text)
+	return Answer{}
 }
 
 const srcHeader = "Subsystem         Group            PID          Status\n"
@@ -198,6 +229,11 @@ func (w *World) longStatus(n *Node, name string) Answer {
 	switch name {
 	case "clstrmgrES":
 		out := "Current state: " + n.Manager + "\nCLversion: 17\nlocal node vrmf is 7221\ncluster fix level is \"1\"\n"
+		for _, m := range w.Nodes {
+			if m.Unmanaged {
+				out += "Forced down node list: " + m.label() + "\n"
+			}
+		}
 		if n.Last != "" {
 			out += "Last event run was " + n.Last + "\n"
 		}
@@ -287,6 +323,9 @@ func (w *World) clrsh(c Call, n *Node, args []string) Answer {
 		return Answer{Stderr: "usage: cl_rsh node command\n", Code: 1}
 	}
 	m := w.Node(args[0])
+	if m == nil && w.Cluster != nil {
+		m = w.member(args[0])
+	}
 	if m == nil {
 		return Answer{Code: 1}
 	}
@@ -300,7 +339,7 @@ func (w *World) clrsh(c Call, n *Node, args []string) Answer {
 const clRGinfoRule = "-----------------------------------------------------------------------------\n"
 
 func (w *World) clRGinfo(n *Node, args []string) Answer {
-	if w.Cluster == nil || !strings.HasPrefix(n.Manager, "ST_") {
+	if w.Cluster == nil || n.Manager == managerStopped || !strings.HasPrefix(n.Manager, "ST_") {
 		return Answer{
 			Stderr: "Cluster IPC error: The cluster manager on node " + n.Name +
 				" is in ST_INIT or NOT_CONFIGURED state and cannot process the IPC request.\n", Code: 1,

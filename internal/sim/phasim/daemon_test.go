@@ -36,7 +36,6 @@ func (h *history) runDaemonFaults() {
 			h.fail("a script was killed")
 		}
 	}
-	s.Online()
 	h.awaitService(5 * time.Minute)
 	for range 12 {
 		h.wait(time.Duration(h.n(200)) * time.Second)
@@ -128,7 +127,6 @@ func TestLeaderCannotRunTheDaemon(t *testing.T) {
 	h := newHistory(t, 1, 2, ksys.PolicyPaper, false)
 	defer h.sim.Close()
 	h.sim.Watch = nil // no operator
-	h.sim.Online()
 	h.awaitService(5 * time.Minute)
 	h.apply("n1", "vmr fail-start 1000", 0)
 	h.apply("n1", "vmr crash", 0)
@@ -156,7 +154,6 @@ func TestDaemonFailsFromTheStart(t *testing.T) {
 	for seed := range uint64(8) {
 		h := unattended(t, seed)
 		h.apply("n1", []string{"vmr fail-start 10", "vmr stuck-stopping 400"}[seed/4], 0)
-		h.sim.Online()
 		h.awaitService(15 * time.Minute)
 	}
 }
@@ -167,7 +164,6 @@ func TestWhatIf_FaultsDuringTakeover(t *testing.T) {
 	faults := []string{"vmr crash", "vmr crash", "vmr hang", "vmr fail-start 3"}
 	for i := range uint64(*seeds) {
 		h := unattended(t, *firstSeed+i)
-		h.sim.Online()
 		for range 4 {
 			for range h.n(30) {
 				h.apply(h.nodes[h.n(2)], faults[h.n(len(faults))], 0)
@@ -184,7 +180,6 @@ func TestLeaderUnknownForAWhile(t *testing.T) {
 	t.Parallel()
 	for _, fault := range [][2]string{{"*", "leader unknown"}, {"n1", "configrm down"}, {"n1", "cmd lssrc timeout"}} {
 		h := unattended(t, 1)
-		h.sim.Online()
 		h.awaitService(5 * time.Minute)
 		h.apply(fault[0], fault[1], time.Hour)
 		h.wait(30 * time.Minute)
@@ -206,7 +201,6 @@ func TestLeaderUnknownInASplit(t *testing.T) {
 		{"leader unknown", "cmd clRGinfo timeout"}, {"leader unknown", "split n1|n2"},
 	} {
 		h := unattended(t, 1)
-		h.sim.Online()
 		h.awaitService(5 * time.Minute)
 		for _, fault := range faults {
 			h.apply("n1", fault, 0)
@@ -222,7 +216,6 @@ func TestRestartsOfAHealthyDaemonInADay(t *testing.T) {
 	t.Parallel()
 	for fault, want := range map[string]int{"vmr busy": 0, "vmr no-status": 5} {
 		h := unattended(t, 1)
-		h.sim.Online()
 		h.awaitService(5 * time.Minute)
 		pids := map[int]bool{}
 		h.sim.Watch = func(s *Sim) { pids[s.World.Node("n1").VMR().PID] = true }

@@ -155,6 +155,9 @@ func (d *Dir) Write(node, name string, data []byte) error {
 	if err := d.FS.MkdirAll(path.Dir(p), 0o755); err != nil {
 		return err
 	}
+	if path.Dir(name) == ksys.ScriptDir {
+		return d.FS.WriteFile(p, data, 0o755)
+	}
 	return d.FS.WriteFile(p, data, 0o644)
 }
 
@@ -242,8 +245,8 @@ func (d *Dir) Machine(env platform.Env, m ksys.Machine, node string) (platform.E
 	open := m.OpenStore
 	m.OpenStore = func(p string) (ksys.Store, error) {
 		s, err := open(p)
-		if err != nil {
-			return nil, err
+		if err != nil || p == env.FS.Path(ksys.SpareDir) { // The faults are those of /var.
+			return s, err
 		}
 		return &faultyStore{Store: s, clock: c}, nil
 	}
@@ -359,6 +362,14 @@ func (s *faultyStore) Replace(name string, data []byte) error {
 	return s.Store.Replace(name, data)
 }
 
+// Lock fails only on a read-only disk. A full one would refuse only the first lock, which creates the file.
+func (s *faultyStore) Lock(name, note string) (func(), error) {
+	if err := s.fault(); errors.Is(err, errReadOnly) {
+		return nil, err
+	}
+	return s.Store.Lock(name, note)
+}
+
 // Remove fails only on a read-only disk, because a full one can still delete files.
 func (s *faultyStore) Remove(name string) error {
 	if err := s.fault(); errors.Is(err, errReadOnly) {
@@ -382,8 +393,11 @@ func Command(ctx context.Context, env platform.Env, open Opener, args []string) 
 	}
 	var a Answer
 	node := env.Getenv(EnvNode)
+	asksPowerHA := false
 	err = d.With(func(w *World) error {
+		before := len(w.Events)
 		a = w.Exec(Call{Node: node, Argv: args, Scope: env.Getenv("CT_MANAGEMENT_SCOPE"), Files: d})
+		asksPowerHA = len(w.Events) > before
 		at := w.Now
 		if speed == 0 {
 			w.AdvanceTo(w.Now + a.Took.Milliseconds())
@@ -399,6 +413,12 @@ func Command(ctx context.Context, env platform.Env, open Opener, args []string) 
 			fmt.Sprintf("T+%06d %s %s rc=%s %q\n",
 				at/1000, node, strings.Join(args, " "), code, ksys.FirstLine(a.Stdout+a.Stderr)))
 	})
+	if err == nil && asksPowerHA {
+		err = d.settle(ctx, env)
+	}
+	if err == nil && a.Program != nil {
+		a.Code, err = d.runProgram(ctx, env, *a.Program, env.Stdout)
+	}
 	if err != nil {
 		fmt.Fprintln(env.Stderr, err)
 		return codeMissing

@@ -204,7 +204,7 @@ func (w *World) hung(n *Node) bool { return w.has(n, "vmr hang") || w.has(n, "vm
 // silent reports whether the node's KSYS daemon does not answer. We assume the worst of one that is busy.
 func (w *World) silent(n *Node) bool { return w.hung(n) || w.has(n, "vmr busy") }
 
-// writeFault returns the injected error for a write to the node's disk, or nil.
+// writeFault returns the injected error for a write to the node's /var, or nil.
 func (w *World) writeFault(n *Node) error {
 	switch {
 	case w.has(n, "fs readonly"):

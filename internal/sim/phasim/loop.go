@@ -7,10 +7,12 @@
 package phasim
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -32,17 +34,6 @@ type Loop struct {
 	Normalize bool
 	// Calls has a line per script that ended, as Sim.Calls.
 	Calls []string
-
-	powerha PowerHA         // the state machine that decides which script runs
-	timers  []SetTimer      // those that it has set, and that are not due yet
-	known   map[string]bool // for each node, whether it was a member at the last look
-	lost    []lostNode
-}
-
-// lostNode is a node that has died, and the virtual time at which PowerHA will notice that.
-type lostNode struct {
-	name string
-	at   int64
 }
 
 // scriptTimeout bounds one script in real time. Our choice: with virtual time a
@@ -52,149 +43,55 @@ const scriptTimeout = 5 * time.Minute
 // pollPause is the real time between two looks at the World, if Dir.Speed is not 0.
 const pollPause = 10 * lockPause
 
-// Run runs for the number of virtual seconds in until, or until stop returns true. stop may be nil.
+// Run goes on where the last Loop has ended, for the number of virtual seconds in until, or until stop returns true.
 func (l *Loop) Run(ctx context.Context, until int, stop func(w *World) bool) error {
-	l.known = map[string]bool{}
-	var up []string
-	start := int64(0)
+	var end int64
+	var run RunScript
 	err := l.Dir.With(func(w *World) error {
 		if w.Cluster == nil {
 			w.Define()
 		}
-		w.Cluster.Online = true
-		start = w.Now
-		l.powerha.Settings = w.monitorSettings()
-		l.powerha.Nodes, up = w.names()
-		for _, name := range up {
-			l.known[name] = true
+		w.PowerHA.Settings = w.monitorSettings()
+		// A script is still awaited if the last Loop was interrupted, or if the script's node has died.
+		if !slices.ContainsFunc(w.Events, func(ev Event) bool { return ev.Kind == NodeLost }) {
+			run = w.PowerHA.Awaited
 		}
+		end = w.Now + int64(until)*1000
 		return nil
 	})
-	if err != nil {
-		return err
-	}
-	if err := l.deliver(ctx, ClusterOnline{Up: up}); err != nil {
-		return err
-	}
-	end := start + int64(until)*1000
-	for {
-		next, done := end, false
-		err := l.Dir.With(func(w *World) error {
-			for _, t := range l.timers {
-				next = min(next, l.virtualMillis(w, t.At))
+	for done := false; err == nil && !done; {
+		if run.ID != 0 {
+			run, err = l.script(ctx, run)
+			continue
+		}
+		idle := false
+		err = l.Dir.With(func(w *World) (err error) {
+			if l.Dir.Speed == 0 && !stop(w) {
+				w.AdvanceTo(min(end, w.eventDue(), w.nextDue()))
 			}
-			for _, n := range l.lost {
-				next = min(next, n.at)
+			done, idle = w.Now >= end || stop(w), w.eventDue() > w.Now
+			if !done && !idle {
+				run, err = l.deliver(w, w.nextEvent())
 			}
-			next = min(next, max(w.nextDue(), w.Now))
-			if l.Dir.Speed == 0 {
-				w.AdvanceTo(next)
-			}
-			done = w.Now >= end
-			if !done && stop != nil {
-				done = stop(w)
-			}
-			return nil
+			return err
 		})
-		if err != nil || done {
-			return err
+		if err == nil && idle && l.Dir.Speed > 0 {
+			err = l.Dir.Clock.Sleep(ctx, pollPause)
 		}
-		if err := l.deliverDue(ctx); err != nil {
-			return err
-		}
-		if l.Dir.Speed > 0 {
-			if err := l.Dir.Clock.Sleep(ctx, pollPause); err != nil {
-				return err
-			}
-		}
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
+		err = cmp.Or(err, ctx.Err())
 	}
+	return err
 }
 
-// virtualMillis converts a time of the World's clock to the scale of World.Now.
-func (l *Loop) virtualMillis(w *World, t time.Time) int64 {
-	return w.Now + t.Sub(w.Clock()).Milliseconds()
-}
-
-// deliverDue tells PowerHA of the nodes that have joined, of the dead ones that it notices now, and of due timers.
-func (l *Loop) deliverDue(ctx context.Context) error {
-	var events []any
-	err := l.Dir.With(func(w *World) error {
-		for _, n := range w.Nodes {
-			joined := n.Up && n.Manager == "ST_STABLE" // This is the state of PowerHA's daemon on a member.
-			if l.known[n.Name] == joined {
-				continue
-			}
-			l.known[n.Name] = joined
-			if joined {
-				events = append(events, NodeJoined{n.Name})
-			} else if !n.Up {
-				l.lost = append(l.lost, lostNode{n.Name, w.Now + l.powerha.Settings.Detect.Milliseconds()})
-			}
-		}
-		l.lost = slices.DeleteFunc(l.lost, func(n lostNode) bool {
-			if n.at <= w.Now {
-				w.event("NODE_DOWN_COMPLETE on node " + fmt.Sprint(w.Node(n.name).Number))
-				events = append(events, NodeLost{n.name})
-			}
-			return n.at <= w.Now
-		})
-		l.timers = slices.DeleteFunc(l.timers, func(t SetTimer) bool {
-			due := l.virtualMillis(w, t.At) <= w.Now
-			if due {
-				events = append(events, TimerDue{t.ID})
-			}
-			return due
-		})
-		return nil
-	})
-	if err != nil {
-		return err
-	}
-	for _, ev := range events {
-		if err := l.deliver(ctx, ev); err != nil {
-			return err
+// deliver gives PowerHA an event, and returns the script that it wants to run, if its ID is not 0.
+func (l *Loop) deliver(w *World, ev Event) (RunScript, error) {
+	run, changes := w.handle(ev)
+	for _, p := range changes {
+		if err := l.log(w, "group %s on %s", p.State, p.Node); err != nil {
+			return run, err
 		}
 	}
-	return nil
-}
-
-// deliver gives PowerHA an event, and carries out the actions that follow. The end of a script is a further event.
-func (l *Loop) deliver(ctx context.Context, ev any) error {
-	queue := []any{ev}
-	for len(queue) > 0 {
-		var now time.Time
-		if err := l.Dir.With(func(w *World) error { now = w.Clock(); return nil }); err != nil {
-			return err
-		}
-		actions := l.powerha.Step(now, queue[0])
-		queue = queue[1:]
-		for _, a := range actions {
-			switch a := a.(type) {
-			case SetTimer:
-				l.timers = append(l.timers, a)
-			case SetState:
-				err := l.Dir.With(func(w *World) error {
-					w.Place(ksys.ResourceGroup, a.Node, a.State)
-					return l.log(w, "group %s on %s", a.State, a.Node)
-				})
-				if err != nil {
-					return err
-				}
-			case RunScript:
-				done, ended, err := l.script(ctx, a)
-				if err != nil {
-					return err
-				}
-				if ended {
-					queue = append(queue, done)
-				}
-			}
-		}
-	}
-	return nil
+	return run, nil
 }
 
 func (l *Loop) log(w *World, format string, args ...any) error {
@@ -206,9 +103,9 @@ func (l *Loop) log(w *World, format string, args ...any) error {
 	return err
 }
 
-// script runs a node's script as a program. ended is false when its node
-// died, because then no answer comes.
-func (l *Loop) script(ctx context.Context, r RunScript) (done ScriptDone, ended bool, err error) {
+// script runs a node's script as a program, and returns the next one, as deliver does. If the node dies, no answer
+// comes.
+func (l *Loop) script(ctx context.Context, r RunScript) (next RunScript, err error) {
 	var began int64
 	var nodeUp bool
 	err = l.Dir.With(func(w *World) error {
@@ -216,37 +113,56 @@ func (l *Loop) script(ctx context.Context, r RunScript) (done ScriptDone, ended 
 		return nil
 	})
 	if err != nil || !nodeUp {
-		return done, false, err
+		return next, err
 	}
 	var out strings.Builder
-	args := []string{"phasim", "exec", "--speed", strconv.FormatFloat(l.Dir.Speed, 'g', -1, 64), r.Node, r.Script}
-	res, err := l.Env.Runner.Run(ctx,
-		platform.Cmd{Path: path.Join(l.Dir.Path, "bin/phasim"), Args: args, Env: l.Dir.NodeEnv(r.Node),
-			Dir: "/", Stdout: &out, Stderr: &out, Limit: scriptTimeout})
+	status, err := l.Dir.runProgram(ctx, l.Env, Call{Node: r.Node, Argv: []string{r.Script}}, &out)
 	if err != nil {
-		return done, false, fmt.Errorf("run %s on %s: %w", r.Script, r.Node, err)
+		return next, err
 	}
-	if res.TimedOut {
-		return done, false, errors.Join(ctx.Err(), fmt.Errorf("run %s on %s: it does not end", r.Script, r.Node))
-	}
-	done, ended = ScriptDone{ID: r.ID, Code: res.ExitCode}, true
-	err = l.Dir.With(func(w *World) error {
-		n := w.Node(r.Node)
-		if !n.Up {
-			ended = false
+	err = l.Dir.With(func(w *World) (err error) {
+		if !w.Node(r.Node).Up {
 			return l.log(w, "%s %s gone with its node", r.Node, r.Script)
 		}
+		done := Event{Kind: ScriptDone, ID: r.ID, Code: status}
 		took := time.Duration(w.Now-began) * time.Millisecond
 		if r.Limit > 0 && took > r.Limit {
 			done.Code = codeDown // PowerHA would have killed it, and this is the status after SIGKILL.
 		}
-		l.Calls = append(l.Calls, fmt.Sprintf("%s %s %d", r.Node, r.Script, res.ExitCode))
-		text := ksys.FirstLine(out.String())
+		l.Calls = append(l.Calls, fmt.Sprintf("%s %s %d", r.Node, r.Script, status))
+		text := fmt.Sprintf(" %q", ksys.FirstLine(out.String()))
 		if l.Normalize {
-			// The output is left out, because it has process IDs and the like, which differ from run to run.
-			return l.log(w, "%s %s rc=%d", r.Node, r.Script, res.ExitCode)
+			text = "" // The output has process IDs and the like, which differ from run to run.
 		}
-		return l.log(w, "%s %s rc=%d %q", r.Node, r.Script, res.ExitCode, text)
+		if err := l.log(w, "%s %s rc=%d%s", r.Node, r.Script, status, text); err != nil {
+			return err
+		}
+		next, err = l.deliver(w, done)
+		return err
 	})
-	return done, ended, err
+	return next, err
+}
+
+// runProgram runs one of our programs on a node, and returns its exit status.
+func (d *Dir) runProgram(ctx context.Context, env platform.Env, c Call, out io.Writer) (int, error) {
+	args := append([]string{"phasim", "exec", "--speed", strconv.FormatFloat(d.Speed, 'g', -1, 64), c.Node}, c.Argv...)
+	res, err := env.Runner.Run(ctx, platform.Cmd{
+		Path: path.Join(d.Path, "bin/phasim"), Args: args, Env: d.NodeEnv(c.Node), Dir: "/",
+		Stdout: out, Stderr: out, Limit: scriptTimeout,
+	})
+	if err != nil {
+		return 0, fmt.Errorf("run %s on %s: %w", c.Argv[0], c.Node, err)
+	}
+	if res.TimedOut {
+		return 0, errors.Join(ctx.Err(), fmt.Errorf("run %s on %s: it does not end", c.Argv[0], c.Node))
+	}
+	return res.ExitCode, nil
+}
+
+// settle runs the scripts that a command has asked for, because the real clmgr returns only when PowerHA has finished.
+func (d *Dir) settle(ctx context.Context, env platform.Env) error {
+	const patience = 900 // seconds
+	var log strings.Builder
+	err := (&Loop{Dir: d, Env: env, Out: &log}).Run(ctx, patience, (*World).settled)
+	return errors.Join(err, d.put("log/events.log", os.O_APPEND, log.String()))
 }

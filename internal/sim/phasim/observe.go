@@ -31,6 +31,9 @@ func (w *World) Observe() ksys.Observation {
 			Name: w.FQDN(n), Manager: n.Manager, Silent: w.silent(n),
 			Daemon: ksys.Daemon{State: ksys.DaemonState(n.VMR().State), PID: n.VMR().PID},
 		}
+		if err := w.writeFault(n); err != nil {
+			v.Faults = []string{err.Error()}
+		}
 		leader := w.Node(w.LeaderOf(n))
 		if leader != nil && !w.has(n, "leader unknown") { // That is the name of an injected fault.
 			v.Leader = w.FQDN(leader)

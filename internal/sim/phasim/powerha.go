@@ -12,6 +12,8 @@ import (
 //  2. While the group is online, the long-running monitor runs at intervals. After a failure, the stop and start
 //     scripts restart the application, up to RestartCount times.
 //  3. If the start fails or the restarts are used up, the stop script releases the group, and the next node tries.
+//
+// Times of type int64 are virtual milliseconds.
 
 // Settings are the parameters of the application monitors, as phaksyssetup
 // configures them.
@@ -45,32 +47,39 @@ func (s Settings) RestartInterval() time.Duration {
 	return time.Duration(s.RestartCount) * (s.Stabilization + s.Interval) * 11 / 10
 }
 
-// PowerHA is a state machine for one resource group: Step takes an event, and returns the actions to carry out. It
-// follows the table of events and states in PowerHA's public documentation. Where that is silent, it assumes:
+// PowerHA is a state machine for one resource group: Step takes an event, and returns what to do. It follows the table
+// of events and states in PowerHA's public documentation. Where that is silent, it assumes the worse:
 //   - The startup monitor is not repeated for a restart that the long-running monitor has ordered.
+//   - A group that is being moved is not offered again to the node that has released it.
 //   - A group that no node could start stays in ERROR until a node joins or an operator acts.
 //   - After a failed stop, the group stays in ERROR even if a node joins.
+//
+// Its fields are exported because it is saved with the World.
 type PowerHA struct {
 	Settings Settings
-	// Nodes in the order of the resource group's list.
-	Nodes []string
+	// Nodes in the order of the resource group's list, and those that PowerHA takes for members.
+	Nodes, Members []string
 	// Epoch counts the group's placements.
 	Epoch int
 
-	state groupState
-	node  string // has the group, or is acquiring or releasing it
-	// Each script and each timer gets the next of ids. run and timer are the ones that are awaited, or 0. The events
-	// of all others are ignored.
-	ids, run, timer int
-	deadline        time.Time // end of the stabilization interval
-	// restarts counts the restarts on this node. It returns to 0 after RestartInterval has passed since stableSince,
+	State groupState
+	// Node has the group, or is acquiring or releasing it, or shows its ERROR.
+	Node string
+	// Each script and each timer gets the next of IDs. Awaited and Timer are the ones whose events count, if any.
+	IDs, Timer int
+	Awaited    RunScript
+	Deadline   int64 // the end of the stabilization interval
+	// Restarts counts the restarts on this node. It returns to 0 after RestartInterval has passed since StableSince,
 	// which is when the group came online or its monitor last failed.
-	restarts    int
-	stableSince time.Time
-	tried       []string // nodes that have released the group since it was last online
-	up          []string // nodes that PowerHA takes for up
-	stuck       bool     // a stop has failed, so a node that joins does not take the group
-	errorOn     string   // node that shows ERROR
+	Restarts    int
+	StableSince int64
+	// Tried are the nodes that have released the group since it was last online.
+	Tried []string
+	// After its release, the group goes to Target, or to the next node if that is "". With Halt, it goes offline.
+	Target string
+	Halt   bool
+	// Parked says that a node that joins does not take the group: an operator has taken it offline, or a stop failed.
+	Parked bool
 }
 
 type groupState int
@@ -86,241 +95,296 @@ const (
 	groupRestart              // The start script runs for a restart.
 	groupReleasing            // The stop script runs before the group moves.
 	groupError
+	groupUnmanaged
 )
 
-// The events of PowerHA.
-type (
-	// ClusterOnline starts the cluster services on the nodes Up.
-	ClusterOnline struct{ Up []string }
-	// Operator is an operator who brings a group in ERROR online again.
-	Operator struct{}
-	// MoveGroup is an operator who moves the group to the next node. It is ignored unless the state is groupOnline or
-	// groupConfirm.
-	MoveGroup struct{}
-	// NodeJoined and NodeLost come when PowerHA has noticed.
-	NodeJoined struct{ Node string }
-	NodeLost   struct{ Node string }
-	// ScriptDone is the result of RunScript. Code is codeDown if it was killed.
-	ScriptDone struct{ ID, Code int }
-	// TimerDue is a timer that was set.
-	TimerDue struct{ ID int }
+// String returns the state as clRGinfo shows it on the group's node.
+func (s groupState) String() string {
+	return [...]string{"OFFLINE", "ACQUIRING", "ACQUIRING", "ACQUIRING", "ONLINE", "ONLINE", "ONLINE", "ONLINE",
+		"RELEASING", "ERROR", "UNMANAGED"}[s]
+}
+
+// EventKind is what has happened.
+type EventKind string
+
+// These are the kinds of events. The first six are about Event.Node.
+const (
+	NodeJoined         EventKind = "joined"
+	NodeLost           EventKind = "lost"          // PowerHA has noticed a crash.
+	NodeStoppedMove    EventKind = "stop-move"     // Its cluster services were stopped with MANAGE=move.
+	NodeStoppedOffline EventKind = "stop-offline"  // The same with MANAGE=offline.
+	NodeUnmanaged      EventKind = "stop-unmanage" // The same with MANAGE=unmanage.
+	// NodeShutDown is AIX's shutdown: no script runs, and no other node takes over (IBM's APAR IJ07893).
+	NodeShutDown EventKind = "shutdown"
+	// GroupOnline and GroupMove go to Event.Node, or to the next node if that is "".
+	GroupOnline  EventKind = "online"
+	GroupMove    EventKind = "move"
+	GroupOffline EventKind = "offline"
+	// ScriptDone is the result of the RunScript with Event.ID. Event.Code is codeDown if it was killed.
+	ScriptDone EventKind = "done"
+	TimerDue   EventKind = "timer"
 )
 
-// The actions of PowerHA.
-type (
-	// RunScript runs a script on a node. It is killed after Limit, unless that is 0.
-	RunScript struct {
-		ID     int
-		Node   string
-		Script string
-		Limit  time.Duration
-	}
-	// SetTimer asks for TimerDue.
-	SetTimer struct {
-		ID int
-		At time.Time
-	}
-	// SetState is the group's state on a node as clRGinfo shows it.
-	SetState struct{ Node, State string }
-)
+// Event is something that PowerHA learns at a time.
+type Event struct {
+	At       int64
+	Kind     EventKind
+	Node     string
+	ID, Code int
+}
+
+// RunScript runs a script on a node. It is killed after Limit, unless that is 0.
+type RunScript struct {
+	ID     int
+	Node   string
+	Script string
+	Limit  time.Duration
+}
+
+// Actions are what to do after an event. A part whose ID is 0 is absent.
+type Actions struct {
+	Run   RunScript
+	Timer Event
+}
 
 // Group is the group's node ("" if it is nowhere) and whether it is online
 // there, or in ERROR.
 func (m *PowerHA) Group() (node string, online, failed bool) {
-	switch m.state {
-	case groupOnline, groupMonitor, groupCleanup, groupRestart:
-		return m.node, true, false
-	}
-	return m.node, false, m.state == groupError
+	return m.Node, m.State.String() == "ONLINE", m.State == groupError
+}
+
+// settled reports whether the group is not on its way to or from a node.
+func (m *PowerHA) settled() bool { return m.State.String() != "ACQUIRING" && m.State != groupReleasing }
+
+// runs reports whether PowerHA is running scripts for the group.
+func (m *PowerHA) runs() bool {
+	return m.State != groupOffline && m.State != groupError && m.State != groupUnmanaged
 }
 
 // Step handles one event.
-func (m *PowerHA) Step(now time.Time, ev any) []any {
-	switch ev := ev.(type) {
-	case ClusterOnline:
-		m.up = slices.Clone(ev.Up)
-		m.tried = nil
-		return m.next(now)
-	case Operator:
-		if m.state != groupError {
-			return nil
-		}
-		m.stuck, m.tried = false, nil
-		return m.next(now)
-	case MoveGroup:
-		if m.state != groupOnline && m.state != groupConfirm {
-			return nil
-		}
-		return m.release()
+func (m *PowerHA) Step(now int64, ev Event) Actions {
+	switch ev.Kind {
 	case NodeJoined:
-		if !slices.Contains(m.up, ev.Node) {
-			m.up = append(m.up, ev.Node)
+		return m.joined(now, ev.Node)
+	case GroupOnline:
+		if m.runs() || m.State == groupUnmanaged {
+			return Actions{}
 		}
-		if m.state == groupError && !m.stuck {
-			m.tried = nil
-			return m.acquire(now, ev.Node)
+		m.Parked, m.Tried, m.Node, m.Target = false, nil, "", ev.Node
+		return m.next(now)
+	case GroupMove:
+		if m.runs() {
+			m.Target = ev.Node
+			return m.release()
 		}
-		return nil
-	case NodeLost:
-		m.up = slices.DeleteFunc(m.up, func(n string) bool { return n == ev.Node })
-		if ev.Node != m.node {
-			return nil
-		}
-		// It can no longer run anything; its group goes to the next node.
-		out := []any{SetState{m.node, "OFFLINE"}}
-		m.tried, m.stuck = nil, false
-		return append(out, m.next(now)...)
+	case GroupOffline:
+		m.Parked = true
+		return m.halt()
 	case TimerDue:
-		if ev.ID == m.timer {
-			m.timer = 0
+		if ev.ID == m.Timer {
+			m.Timer = 0
 			return m.due()
 		}
 	case ScriptDone:
-		if ev.ID == m.run {
-			m.run = 0
+		if ev.ID == m.Awaited.ID {
+			m.Awaited = RunScript{}
 			return m.done(now, ev.Code)
 		}
+	default:
+		return m.left(now, ev)
 	}
-	return nil
+	return Actions{}
+}
+
+func (m *PowerHA) admit(node string) {
+	if !slices.Contains(m.Members, node) {
+		m.Members = append(m.Members, node)
+	}
+}
+
+// joined handles a node whose cluster services have started. The first such node takes a group that runs nowhere.
+func (m *PowerHA) joined(now int64, node string) Actions {
+	m.admit(node)
+	if m.State == groupReleasing && !m.Parked {
+		m.Halt, m.Tried = false, nil // PowerHA runs one event after the other, so the join follows the release.
+	}
+	belongsElsewhere := m.State == groupUnmanaged && node != m.Node
+	if m.runs() || m.Parked || belongsElsewhere {
+		return Actions{}
+	}
+	m.Tried = nil
+	return m.acquire(now, node)
+}
+
+// left handles a node that is no longer a member.
+func (m *PowerHA) left(now int64, ev Event) Actions {
+	m.Members = slices.DeleteFunc(m.Members, func(n string) bool { return n == ev.Node })
+	if ev.Node != m.Node {
+		return Actions{}
+	}
+	switch {
+	case ev.Kind == NodeStoppedMove && m.runs():
+		return m.release()
+	case ev.Kind == NodeStoppedOffline:
+		return m.halt()
+	case ev.Kind == NodeUnmanaged && m.runs():
+		m.rest(groupUnmanaged, m.Node)
+	case ev.Kind == NodeLost && m.State != groupUnmanaged && !m.Halt:
+		m.Tried, m.Parked = nil, false
+		return m.next(now)
+	default:
+		m.rest(groupOffline, "")
+	}
+	return Actions{}
+}
+
+// rest enters a state in which no script runs.
+func (m *PowerHA) rest(state groupState, node string) {
+	m.State, m.Node, m.Awaited, m.Timer, m.Target, m.Halt = state, node, RunScript{}, 0, "", false
+}
+
+// halt takes the group offline.
+func (m *PowerHA) halt() Actions {
+	if !m.runs() {
+		m.rest(groupOffline, "")
+		return Actions{}
+	}
+	m.Halt = true
+	return m.release()
 }
 
 // script returns the action that runs a script on the group's node, and makes it the awaited one.
-func (m *PowerHA) script(name string, limit time.Duration) RunScript {
-	m.ids++
-	m.run = m.ids
-	return RunScript{ID: m.ids, Node: m.node, Script: name, Limit: limit}
+func (m *PowerHA) script(name string, limit time.Duration) Actions {
+	m.IDs++
+	m.Awaited = RunScript{ID: m.IDs, Node: m.Node, Script: name, Limit: limit}
+	return Actions{Run: m.Awaited}
 }
 
 // wait returns the action that sets a timer, and makes it the awaited one.
-func (m *PowerHA) wait(at time.Time) SetTimer {
-	m.ids++
-	m.timer = m.ids
-	return SetTimer{m.ids, at}
+func (m *PowerHA) wait(now int64, d time.Duration) Actions {
+	m.IDs++
+	m.Timer = m.IDs
+	return Actions{Timer: Event{At: now + d.Milliseconds(), Kind: TimerDue, ID: m.IDs}}
 }
 
-// next acquires the group on the next node of the list that is up and was
-// not tried since the group was online, or leaves it in ERROR.
-func (m *PowerHA) next(now time.Time) []any {
-	start := slices.Index(m.Nodes, m.node) + 1 // This is 0 if the group has no node.
-	for i := range m.Nodes {
-		n := m.Nodes[(start+i)%len(m.Nodes)]
-		if slices.Contains(m.up, n) && !slices.Contains(m.tried, n) {
+// next acquires the group on Target, or on the next member of the list that was not tried since the group was online.
+// Without one, it leaves the group in ERROR.
+func (m *PowerHA) next(now int64) Actions {
+	start := slices.Index(m.Nodes, m.Node) + 1 // This is 0 if the group has no node.
+	for _, n := range slices.Concat([]string{m.Target}, m.Nodes[start:], m.Nodes[:start]) {
+		if slices.Contains(m.Members, n) && !slices.Contains(m.Tried, n) {
 			return m.acquire(now, n)
 		}
 	}
-	last := m.node
-	m.state, m.node, m.run, m.timer = groupError, "", 0, 0
-	if last != "" && slices.Contains(m.up, last) {
-		m.errorOn = last
-		return []any{SetState{last, "ERROR"}}
+	if slices.Contains(m.Members, m.Node) {
+		m.rest(groupError, m.Node)
+	} else {
+		m.rest(groupOffline, "")
 	}
-	return nil
+	return Actions{}
 }
 
-func (m *PowerHA) acquire(now time.Time, node string) []any {
+func (m *PowerHA) acquire(now int64, node string) Actions {
+	m.rest(groupStartup, node)
 	m.Epoch++
-	m.state, m.node, m.restarts, m.timer = groupStartup, node, 0, 0
-	m.deadline = now.Add(m.Settings.Stabilization)
-	var out []any
-	if m.errorOn != "" && m.errorOn != node {
-		out = append(out, SetState{m.errorOn, "OFFLINE"})
+	m.Restarts, m.Deadline = 0, now+m.Settings.Stabilization.Milliseconds()
+	return m.script("startupmonksys", m.Settings.Stabilization)
+}
+
+// release runs the stop script, unless it is running, and moves on.
+func (m *PowerHA) release() Actions {
+	stopping := m.State == groupReleasing || m.State == groupCleanup
+	m.State, m.Timer = groupReleasing, 0
+	m.Tried = append(m.Tried, m.Node)
+	if stopping {
+		return Actions{}
 	}
-	m.errorOn = ""
-	return append(out, SetState{node, "ACQUIRING"}, m.script("startupmonksys", m.Settings.Stabilization))
+	return m.script("stopksys", 0)
 }
 
-// release runs the stop script and moves on.
-func (m *PowerHA) release() []any {
-	m.state, m.timer = groupReleasing, 0
-	m.tried = append(m.tried, m.node)
-	return []any{SetState{m.node, "RELEASING"}, m.script("stopksys", 0)}
-}
-
-func (m *PowerHA) online(now time.Time) []any {
-	m.state, m.tried = groupOnline, nil
-	m.stableSince = now
-	return []any{SetState{m.node, "ONLINE"}, m.wait(now.Add(m.Settings.Stabilization))}
+func (m *PowerHA) online(now int64) Actions {
+	m.State, m.Tried, m.StableSince = groupOnline, nil, now
+	return m.wait(now, m.Settings.Stabilization)
 }
 
 // done handles the end of the script that the state machine waits for.
-func (m *PowerHA) done(now time.Time, code int) []any {
-	switch m.state {
+func (m *PowerHA) done(now int64, code int) Actions {
+	switch m.State {
 	case groupStartup:
 		if code == 0 {
 			return m.online(now) // the start script is skipped
 		}
-		m.state = groupStarting
-		m.deadline = now.Add(m.Settings.Stabilization)
-		out := []any{m.script("startksys", 0)}
+		m.State, m.Deadline = groupStarting, now+m.Settings.Stabilization.Milliseconds()
+		a := m.script("startksys", 0)
 		if m.Settings.Background {
-			m.state = groupConfirm
-			m.run = 0 // The result of the start script is ignored.
-			out = append(out, m.wait(now.Add(m.Settings.Repeat)))
+			m.State, m.Awaited = groupConfirm, RunScript{} // The result of the start script is ignored.
+			a.Timer = m.wait(now, m.Settings.Repeat).Timer
 		}
-		return out
+		return a
 	case groupStarting:
 		if code != 0 {
 			return m.release()
 		}
-		m.state = groupConfirm
-		return []any{m.script("startupmonksys", m.Settings.Stabilization)}
+		m.State = groupConfirm
+		return m.script("startupmonksys", m.Settings.Stabilization)
 	case groupConfirm:
 		if code == 0 {
 			return m.online(now)
 		}
-		if at := now.Add(m.Settings.Repeat); at.Before(m.deadline) {
-			return []any{m.wait(at)}
+		if now+m.Settings.Repeat.Milliseconds() < m.Deadline {
+			return m.wait(now, m.Settings.Repeat)
 		}
 		return m.release()
 	case groupMonitor:
-		m.state = groupOnline
-		if code == 0 {
-			if now.Sub(m.stableSince) > m.Settings.RestartInterval() {
-				m.restarts = 0
-			}
-			return []any{m.wait(now.Add(m.Settings.Interval))}
-		}
-		m.stableSince = now
-		if m.restarts < m.Settings.RestartCount {
-			m.restarts++
-			m.state = groupCleanup
-			return []any{m.script("stopksys", 0)}
-		}
-		return m.release()
-	case groupCleanup:
-		if code != 0 {
-			return m.failed()
-		}
-		m.state = groupRestart
-		return []any{m.script("startksys", 0)}
+		return m.checked(now, code)
 	case groupRestart:
 		// Its status does not count: the monitor decides.
-		m.state = groupOnline
-		return []any{m.wait(now.Add(m.Settings.Stabilization))}
-	case groupReleasing:
-		if code != 0 {
-			return m.failed()
-		}
-		out := []any{SetState{m.node, "OFFLINE"}}
-		return append(out, m.next(now)...)
+		m.State = groupOnline
+		return m.wait(now, m.Settings.Stabilization)
 	}
-	return nil
+	return m.stopped(now, code)
 }
 
-// failed handles a stop that has failed. It leaves the group in ERROR for an operator.
-func (m *PowerHA) failed() []any {
-	m.state, m.stuck, m.timer, m.errorOn = groupError, true, 0, m.node
-	return []any{SetState{m.node, "ERROR"}}
+// checked handles the end of the long-running monitor.
+func (m *PowerHA) checked(now int64, code int) Actions {
+	m.State = groupOnline
+	if code == 0 {
+		if now-m.StableSince > m.Settings.RestartInterval().Milliseconds() {
+			m.Restarts = 0
+		}
+		return m.wait(now, m.Settings.Interval)
+	}
+	m.StableSince = now
+	if m.Restarts >= m.Settings.RestartCount {
+		return m.release()
+	}
+	m.Restarts++
+	m.State = groupCleanup
+	return m.script("stopksys", 0)
+}
+
+// stopped handles the end of the stop script. A failure leaves the group in ERROR for an operator.
+func (m *PowerHA) stopped(now int64, code int) Actions {
+	switch {
+	case code != 0:
+		m.rest(groupError, m.Node)
+		m.Parked = true
+	case m.State == groupCleanup:
+		m.State = groupRestart
+		return m.script("startksys", 0)
+	case m.Halt:
+		m.rest(groupOffline, "")
+	default:
+		return m.next(now)
+	}
+	return Actions{}
 }
 
 // due handles the timer.
-func (m *PowerHA) due() []any {
-	switch m.state {
-	case groupConfirm:
-		return []any{m.script("startupmonksys", m.Settings.Stabilization)}
-	case groupOnline:
-		m.state = groupMonitor
-		return []any{m.script("longrunmonksys", m.Settings.Interval)}
+func (m *PowerHA) due() Actions {
+	if m.State == groupConfirm {
+		return m.script("startupmonksys", m.Settings.Stabilization)
 	}
-	return nil
+	m.State = groupMonitor
+	return m.script("longrunmonksys", m.Settings.Interval)
 }

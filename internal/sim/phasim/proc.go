@@ -45,24 +45,16 @@ func newProc(sim *Sim, n *Node, r RunScript) *proc {
 	p := &proc{
 		sim: sim, node: n, script: r.Script, id: r.ID, epoch: sim.PowerHA.Epoch, boots: n.Boots, jump: sim.World.Jump,
 	}
+	env := platform.Env{Stdout: &p.out, Stderr: io.Discard, Clock: p, FS: noFiles{}}
 	s := &ksys.Script{
-		Name: r.Script, Config: sim.Config, Env: platform.Env{Stdout: &p.out, Stderr: io.Discard, Clock: p},
-		Commands: ksys.Commands{Runner: p, Dirs: []string{"/"}}, Store: p,
+		Name: r.Script, Config: sim.Config, Env: env,
+		Commands: ksys.Commands{Runner: p, Dirs: []string{"/"}}, Store: p, Spare: spareDisk{p},
 		Self: ksys.Identity{Names: []string{n.Name}}, Boot: n.BootID(), PID: 10000 + r.ID,
 		Log: func(slog.Level, string) {},
 	}
-	run := s.Longrun
-	switch r.Script {
-	case "startupmonksys":
-		run = s.Startup
-	case "startksys":
-		run = s.Start
-	case "stopksys":
-		run = s.Stop
-	}
 	p.next, p.stop = iter.Pull(func(yield func(time.Duration) bool) {
 		p.yield = yield
-		p.code = run(context.Background())
+		p.code = sim.scripts[r.Script](s, context.Background())
 	})
 	return p
 }
@@ -103,6 +95,11 @@ func (p *proc) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, erro
 	if err := p.Sleep(ctx, answer.Took); err != nil {
 		return platform.Result{ExitCode: -1, Signal: 9}, nil // The script was killed while it waited.
 	}
+	if answer.Program != nil { // All nodes have the same scripts and settings, so only a disk can be at fault.
+		if err := p.sim.World.writeFault(p.sim.World.Node(answer.Program.Node)); err != nil {
+			answer = Answer{Stdout: err.Error() + "\n", Code: 1}
+		}
+	}
 	io.WriteString(cmd.Stdout, answer.Stdout)
 	io.WriteString(cmd.Stderr, answer.Stderr)
 	if answer.Code == codeMissing {
@@ -113,6 +110,14 @@ func (p *proc) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, erro
 
 // disk is a node's state folder. A lock is a file with a holder.
 type disk map[string]simFile
+
+func (d disk) read(name string) ([]byte, time.Time, error) {
+	f, ok := d[name]
+	if !ok {
+		return nil, time.Time{}, fs.ErrNotExist
+	}
+	return f.data, f.changed, nil
+}
 
 type simFile struct {
 	data    []byte
@@ -133,13 +138,7 @@ func (p *proc) writeError() error {
 func (p *proc) files() disk { return p.sim.files[p.node.Name] }
 
 // Read and the methods below implement ksys.Store.
-func (p *proc) Read(name string) ([]byte, time.Time, error) {
-	f, ok := p.files()[name]
-	if !ok {
-		return nil, time.Time{}, fs.ErrNotExist
-	}
-	return f.data, f.changed, nil
-}
+func (p *proc) Read(name string) ([]byte, time.Time, error) { return p.files().read(name) }
 
 func (p *proc) Create(name string, data []byte) error {
 	if _, ok := p.files()[name]; ok {
@@ -169,6 +168,11 @@ func (p *proc) Lock(name, note string) (func(), error) {
 	if p.files()[name].held() {
 		return nil, lockedError{}
 	}
+	// A full disk still locks a file that exists.
+	_, exists := p.files()[name]
+	if err := p.writeError(); err != nil && (err != errNoSpace || !exists) {
+		return nil, err
+	}
 	p.files()[name] = simFile{data: []byte(note), holder: p}
 	return func() { p.files()[name] = simFile{} }, nil
 }
@@ -177,6 +181,35 @@ func (p *proc) Holder(name string) (string, bool, error) {
 	f := p.files()[name]
 	return string(f.data), f.held(), nil
 }
+
+// spareDisk is a node's ksys.SpareDir, which the faults of /var do not reach.
+type spareDisk struct{ p *proc }
+
+func (d spareDisk) files() disk { return d.p.sim.spare[d.p.node.Name] }
+
+func (d spareDisk) Read(name string) ([]byte, time.Time, error) { return d.files().read(name) }
+
+func (d spareDisk) Replace(name string, data []byte) error {
+	if d.p.ended {
+		return ErrNodeDown
+	}
+	d.files()[name] = simFile{data: data, changed: d.p.Now()}
+	return nil
+}
+
+func (d spareDisk) Remove(name string) error {
+	if d.p.ended {
+		return ErrNodeDown
+	}
+	delete(d.files(), name)
+	return nil
+}
+
+// noFiles is the rest of a node's files. The scripts only look there for their own texts, to compare them.
+type noFiles struct{ platform.FS }
+
+func (noFiles) ReadFile(string) ([]byte, error)  { return nil, fs.ErrNotExist }
+func (noFiles) Stat(string) (fs.FileInfo, error) { return nil, fs.ErrNotExist }
 
 // lockedError says that another process holds a lock.
 type lockedError struct{}

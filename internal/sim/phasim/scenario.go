@@ -90,11 +90,16 @@ func Scenarios() []Scenario {
 				initialCalls(n1+" longrunmonksys 1", n1+" stopksys 0", n1+" startksys 1", n1+" longrunmonksys 1",
 					n1+" stopksys 0"),
 				failoverCalls()...),
-			Owner: n2, Result: ksys.HealthWarn},
+			Owner: n2},
 		{Name: "vm-failure-during-move", About: "the node crashes while it recovers a virtual machine; " +
 			"the restart elsewhere resumes it", Until: 900,
 			Steps: []ScenarioStep{{At: 330, Node: n1, What: "node reboot 200"}},
 			Want:  append(initialCalls(), failoverCalls()...), Owner: n2},
+		{Name: "full-disk", About: "the standby takes over although its /var is full, and repairs a hang", Until: 1300,
+			Steps: []ScenarioStep{{At: 200, Node: n2, What: "fs full"}, {At: 300, Node: n1, What: "node reboot 200"},
+				{At: 600, Node: n2, What: "vmr hang"}},
+			Want:  initialCalls(n2+" startupmonksys 0", n2+" longrunmonksys 0"),
+			Owner: n2, Result: ksys.HealthWarn},
 		{Name: "stuck-stopping", About: "the daemon never leaves stopping", Until: 600,
 			Steps: []ScenarioStep{{At: 0, Node: n1, What: "vmr stuck-stopping"}},
 			Want:  initialCalls(), Owner: n1, Result: ksys.HealthFail},
@@ -131,6 +136,9 @@ func FindScenario(name string) (Scenario, error) {
 
 // Prepare schedules the scenario's injections.
 func (sc Scenario) Prepare(w *World) error {
+	if sc.Name != "" && w.PowerHA.Epoch > 0 {
+		return fmt.Errorf("scenario %s: PowerHA has already run here; use a new simulation", sc.Name)
+	}
 	for _, st := range sc.Steps {
 		const noTimeLimit = 0
 		injection, err := w.ParseInjection(st.Node, strings.Fields(st.What), time.Duration(st.At)*time.Second,

@@ -1,6 +1,7 @@
 package phasim
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -31,10 +32,9 @@ type Sim struct {
 	queue []pending // sorted by time, then by arrival
 	procs []*proc
 	files map[string]disk
-	known map[string]bool // nodes that the manager takes for up
-	// expelled has the nodes that were lost while they ran, as in a split, with their count of boots at that time.
-	// They join again only after the boot that the split policy forces on them.
-	expelled map[string]int
+	spare map[string]disk // each node's ksys.SpareDir
+	// scripts are the four scripts by their names. A test may put others in their place.
+	scripts map[string]func(*ksys.Script, context.Context) int
 }
 
 // ScriptCall is one script that ended.
@@ -54,25 +54,18 @@ type pending struct {
 
 // NewSim returns a simulation of the defined cluster of w.
 func NewSim(w *World, s Settings, c ksys.Config) *Sim {
-	sim := &Sim{World: w, Config: c, files: map[string]disk{}, known: map[string]bool{}, expelled: map[string]int{}}
-	names, _ := w.names()
+	sim := &Sim{World: w, PowerHA: &w.PowerHA, Config: c, files: map[string]disk{}, spare: map[string]disk{}}
+	sim.scripts = map[string]func(*ksys.Script, context.Context) int{
+		"startupmonksys": (*ksys.Script).Startup, "startksys": (*ksys.Script).Start,
+		"longrunmonksys": (*ksys.Script).Longrun, "stopksys": (*ksys.Script).Stop,
+	}
 	for _, n := range w.Nodes {
-		sim.files[n.Name] = disk{}
-		sim.known[n.Name] = n.Up
+		sim.files[n.Name], sim.spare[n.Name] = disk{}, disk{}
 	}
 	w.defineMonitor(s)
-	sim.PowerHA = &PowerHA{Settings: s, Nodes: names}
+	w.PowerHA.Settings = s
 	return sim
 }
-
-// Online starts the cluster services on the nodes that are up.
-func (s *Sim) Online() {
-	_, up := s.World.names()
-	s.Send(ClusterOnline{Up: up})
-}
-
-// Send tells the manager something now.
-func (s *Sim) Send(ev any) { s.at(s.World.Now, func() { s.deliver(ev) }) }
 
 // at schedules do for the time t, behind all that is already scheduled for that time.
 func (s *Sim) at(t int64, do func()) {
@@ -85,22 +78,24 @@ func (s *Sim) at(t int64, do func()) {
 // RunUntil runs everything up to the virtual time t, or until stop says so.
 func (s *Sim) RunUntil(t int64, stop func() bool) {
 	for {
-		// The World goes first when both have something due.
-		due := s.World.nextDue()
-		queueFirst := len(s.queue) > 0 && s.queue[0].at < due
-		switch {
-		case queueFirst && s.queue[0].at <= t:
+		// At the same time, the World goes first, and PowerHA's events go last.
+		due, queued, event := s.World.nextDue(), int64(never), s.World.eventDue()
+		if len(s.queue) > 0 {
+			queued = s.queue[0].at
+		}
+		first := min(due, queued, event)
+		s.World.AdvanceTo(min(first, t))
+		if first > t {
+			return
+		}
+		s.flush()
+		s.killScriptsOfDeadNodes()
+		if first != due && first == queued {
 			next := s.queue[0]
 			s.queue = s.queue[1:]
-			s.World.AdvanceTo(max(next.at, s.World.Now))
 			next.do()
-		case due <= t:
-			s.World.AdvanceTo(max(due, s.World.Now))
-			s.flush()
-			s.detectNodeChanges()
-		default:
-			s.World.AdvanceTo(t)
-			return
+		} else if first != due {
+			s.deliver(s.World.nextEvent())
 		}
 		s.flush()
 		if s.Watch != nil {
@@ -122,55 +117,23 @@ func (s *Sim) trace(format string, args ...any) {
 	s.Trace = append(s.Trace, fmt.Sprintf("T+%06d ", s.World.Now/1000)+fmt.Sprintf(format, args...))
 }
 
-// detectNodeChanges ends the scripts of nodes that died, and tells the manager about
-// nodes that it lost or that joined.
-func (s *Sim) detectNodeChanges() {
-	w := s.World
+func (s *Sim) killScriptsOfDeadNodes() {
 	for _, p := range s.procs {
 		if !p.node.Up || p.node.Boots != p.boots {
 			p.kill()
 		}
 	}
-	for _, n := range w.Nodes {
-		joined := n.Up && n.Manager == "ST_STABLE"
-		if boots, ok := s.expelled[n.Name]; ok && n.Boots == boots {
-			continue
-		}
-		delete(s.expelled, n.Name)
-		if s.known[n.Name] == joined {
-			continue
-		}
-		s.known[n.Name] = joined
-		if joined {
-			s.Send(NodeJoined{n.Name})
-		} else if !n.Up { // The manager notices a dead node only after Detect.
-			s.at(w.Now+s.PowerHA.Settings.Detect.Milliseconds(), func() {
-				s.World.event(fmt.Sprintf("NODE_DOWN_COMPLETE on node %d", n.Number))
-				s.deliver(NodeLost{n.Name})
-			})
-		}
-	}
-}
-
-// Expel makes the manager lose a node that still runs.
-func (s *Sim) Expel(node string) {
-	s.known[node] = false
-	s.expelled[node] = s.World.Node(node).Boots
-	s.deliver(NodeLost{node})
 }
 
 // deliver gives the manager an event and carries out what it wants.
-func (s *Sim) deliver(ev any) {
-	for _, a := range s.PowerHA.Step(s.World.Clock(), ev) {
-		switch a := a.(type) {
-		case SetState:
-			s.World.Place(ksys.ResourceGroup, a.Node, a.State)
-			s.trace("group %s on %s", a.State, a.Node)
-		case SetTimer:
-			s.at(s.World.Now+a.At.Sub(s.World.Clock()).Milliseconds(), func() { s.deliver(TimerDue{a.ID}) })
-		case RunScript:
-			s.start(a)
-		}
+func (s *Sim) deliver(ev Event) {
+	run, changes := s.World.handle(ev)
+	s.flush()
+	for _, p := range changes {
+		s.trace("group %s on %s", p.State, p.Node)
+	}
+	if run.ID != 0 {
+		s.start(run)
 	}
 }
 
@@ -187,7 +150,7 @@ func (s *Sim) start(r RunScript) {
 			if !p.ended {
 				p.kill()
 				s.trace("%s %s killed: no answer within %v", n.Name, p.script, r.Limit)
-				s.deliver(ScriptDone{ID: r.ID, Code: codeDown})
+				s.deliver(Event{Kind: ScriptDone, ID: r.ID, Code: codeDown})
 			}
 		})
 	}
@@ -212,7 +175,7 @@ func (s *Sim) resume(p *proc) {
 	if s.Done != nil {
 		s.Done(s, c)
 	}
-	s.deliver(ScriptDone{ID: p.id, Code: c.Code})
+	s.deliver(Event{Kind: ScriptDone, ID: p.id, Code: c.Code})
 }
 
 // Close ends the scripts that still run.

@@ -41,7 +41,6 @@ func TestScenarios(t *testing.T) {
 					t.Fatal(err)
 				}
 				s := NewSim(w, DefaultSettings(), ksys.DefaultConfig())
-				s.Online()
 				s.RunUntil(int64(sc.Until)*1000, nil)
 				if err := sc.Check(s.Calls); err != nil {
 					t.Fatalf("seed %d: %v\n%s", seed, err, strings.Join(s.Trace, "\n"))
@@ -164,7 +163,7 @@ func (h *history) inject() {
 	case 15:
 		what = "fs full"
 	case 16:
-		h.sim.Send(MoveGroup{})
+		h.sim.World.post(Event{Kind: GroupMove})
 		h.ambush = true
 		return
 	case 17:
@@ -188,7 +187,7 @@ func (h *history) apply(node, what string, lasting time.Duration) {
 	if err != nil {
 		h.t.Fatal(err)
 	}
-	h.sim.at(w.Now, func() { w.Inject(i); h.sim.detectNodeChanges() })
+	h.sim.at(w.Now, func() { w.Inject(i) })
 }
 
 // split cuts one node off. Its half of the domain has no quorum, and PowerHA
@@ -212,7 +211,7 @@ func (h *history) split(loser string, after int64) {
 		boots := w.Node(loser).Boots
 		s.at(w.Now+s.PowerHA.Settings.Detect.Milliseconds(), func() {
 			if w.Node(loser).Boots == boots {
-				s.Expel(loser)
+				s.deliver(Event{Kind: NodeLost, Node: loser})
 			}
 		})
 		s.at(w.Now+halt, func() {
@@ -220,14 +219,15 @@ func (h *history) split(loser string, after int64) {
 				w.Inject(Injection{At: w.Now, Node: loser, What: "node reboot", Value: "60"})
 			}
 			w.Inject(Injection{At: w.Now, Node: "*", What: "heal"})
-			s.detectNodeChanges()
 		})
 	})
 }
 
 // ended checks what a script's end may mean.
 func (h *history) ended(c ScriptCall) {
-	if c.Script != "startksys" {
+	// A startup monitor that cannot keep a flag file does the start itself, and then names the leader.
+	startedByMonitor := c.Script == "startupmonksys" && strings.Contains(h.sim.Trace[len(h.sim.Trace)-1], " leader=")
+	if c.Script != "startksys" && !startedByMonitor {
 		return
 	}
 	h.began[c.Epoch] = true
@@ -274,7 +274,7 @@ func (h *history) check() {
 		}
 		if w.Now-h.errorAt >= operatorDelay {
 			h.errorAt = 0
-			s.Send(Operator{})
+			w.post(Event{Kind: GroupOnline})
 		}
 	} else {
 		h.errorAt = 0
@@ -304,7 +304,7 @@ func (h *history) disturbStart() {
 		n := p.node.Name
 		w.Inject(Injection{At: w.Now, Node: n, What: "vmr stuck-stopping", Value: fmt.Sprint(10 + h.n(30))})
 		if h.n(2) == 0 {
-			s.at(w.Now+int64(10+h.n(20))*1000, func() { s.deliver(MoveGroup{}) })
+			s.at(w.Now+int64(10+h.n(20))*1000, func() { s.deliver(Event{Kind: GroupMove}) })
 		} else {
 			h.split(n, int64(1+h.n(12))*1000)
 		}
@@ -346,7 +346,6 @@ func (h *history) healthyLeader() string {
 func (h *history) run() *Sim {
 	s := h.sim
 	defer s.Close()
-	s.Online()
 	for range 8 + h.n(10) {
 		s.RunUntil(s.World.Now+int64(h.n(900))*1000, nil)
 		h.inject()

@@ -190,7 +190,6 @@ func (t *story) run() {
 	s, w := t.sim, t.sim.World
 	t.print("A PowerHA cluster of two KSYS nodes, simulated. Times are virtual; the scripts\n" +
 		"decide with the code that PowerHA would call.\n\nStep 1: the cluster comes up on the group leader\n\n")
-	s.Online()
 	t.until("stable with a checked group", func(w *World) bool {
 		return slices.Contains(s.Calls, n1+" longrunmonksys 0") // The monitor script has ended with the status 0.
 	})
@@ -208,7 +207,6 @@ func (t *story) run() {
 	s.at(storyNodeCrash*1000, func() {
 		t.say("HMC: chsysstate -r lpar -o shutdown --immed --restart -n %s", n1)
 		w.Inject(Injection{At: w.Now, Node: n1, What: "node reboot", Value: fmt.Sprint(storyReboot)})
-		s.detectNodeChanges()
 	})
 	for at := storyNodeCrash; at < storyEnd; at += 5 {
 		s.at(int64(at)*1000, func() {}) // t.work runs only after an event, so these empty ones keep it going.

@@ -43,6 +43,8 @@ const (
 	flapDelay     = time.Second
 	killDelay     = 30 * time.Second // from stopsrc -c to SIGKILL
 	joinTime      = 20 * time.Second
+	shutdownTime  = 20 * time.Second
+	rebootTime    = 3 * time.Minute
 )
 
 // World is the whole simulated environment.
@@ -71,6 +73,9 @@ type World struct {
 	Ksys    KsysConfig `json:"ksys"`
 	// KsysHA says that chrsrc has set the ClusterType of KSYS to HA.
 	KsysHA bool `json:"ksys_ha"`
+	// PowerHA runs the resource group of KSYS. Events are what it has yet to learn, in the order of time.
+	PowerHA PowerHA `json:"powerha"`
+	Events  []Event `json:"events"`
 	// Due are the injected faults that have yet to begin, and Faults are those in effect.
 	Due    []Injection `json:"due"`
 	Faults []Fault     `json:"faults"`
@@ -97,9 +102,14 @@ type Node struct {
 	Part int `json:"part"`
 	// Manager is the state of PowerHA's cluster manager, such as ST_STABLE. JoinAt is when it will have joined the
 	// cluster, or 0. Last is the last event that it has run.
-	Manager  string       `json:"clstrmgr"`
-	JoinAt   int64        `json:"join_at_ms"`
-	Last     string       `json:"last_event"`
+	Manager string `json:"clstrmgr"`
+	JoinAt  int64  `json:"join_at_ms"`
+	Last    string `json:"last_event"`
+	// AtBoot says that PowerHA starts when the node boots, and Unmanaged that it was stopped with MANAGE=unmanage.
+	AtBoot    bool `json:"at_boot"`
+	Unmanaged bool `json:"unmanaged"`
+	// ErrorLog has what errlogger was given.
+	ErrorLog []string     `json:"error_log"`
 	Subsys   []*Subsystem `json:"subsystems"`
 	Filesets []string     `json:"filesets"`
 	Disks    []Disk       `json:"disks"`
@@ -202,6 +212,7 @@ func New(o Options) (*World, error) {
 	}
 	o.Suffix = cmp.Or(o.Suffix, DefaultSuffix)
 	w := &World{Seed: o.Seed, Rand: o.Seed*goldenGamma + 1, Type: o.Type, Suffix: o.Suffix, Parts: []Part{{}}}
+	w.PowerHA.Settings = DefaultSettings()
 	seen := map[string]bool{}
 	for i, name := range o.Nodes {
 		name = ksys.FirstLabel(strings.TrimSpace(name))
@@ -216,7 +227,7 @@ func New(o Options) (*World, error) {
 			n.Subsys = append(n.Subsys, &Subsystem{Name: s[0], Group: s[1], PID: w.newPID(), State: stateActive})
 		}
 		// The packages for "ha" include those for "dr".
-		n.Filesets = append(ksys.Filesets("ha"), "ksys.main.msg.en_US.cmds")
+		n.Filesets = append(ksys.Filesets("ha"), ksys.OptionalFilesets("ha")...)
 		slices.Sort(n.Filesets)
 		n.Disks = append(n.Disks, Disk{"hdisk0", fmt.Sprintf("00f8309c%08x", uint32(w.random())), "rootvg"})
 		// These disks are shared, so they have the same physical volume IDs (PVIDs) on all nodes.
@@ -415,8 +426,7 @@ func (w *World) applyDue() {
 			w.boot(n)
 		}
 		if n.JoinAt > 0 && n.JoinAt <= w.Now {
-			n.JoinAt = 0
-			n.Manager = "ST_STABLE"
+			w.startServices(n)
 			w.event(fmt.Sprintf("JOIN_NODE_CO on node %d", n.Number))
 		}
 		for _, s := range n.Subsys {
@@ -495,7 +505,10 @@ func (w *World) crash(n *Node) {
 	if !n.Up {
 		return
 	}
-	n.Up, n.Manager, n.JoinAt = false, "", 0
+	if n.Manager == managerStable {
+		w.post(Event{At: w.Now + w.PowerHA.Settings.Detect.Milliseconds(), Kind: NodeLost, Node: n.Name})
+	}
+	n.Up, n.Manager, n.JoinAt, n.Unmanaged = false, "", 0, false
 	for _, s := range n.Subsys {
 		s.State, s.PID, s.At, s.StuckUntil, s.FailStarts = stateDown, 0, 0, 0, 0
 	}
@@ -517,7 +530,10 @@ func (w *World) boot(n *Node) {
 	for _, s := range n.Subsys {
 		s.State, s.PID, s.At = stateActive, w.newPID(), 0
 	}
-	if w.Cluster != nil && w.Cluster.Online {
+	if w.Cluster != nil {
+		n.Manager = managerStopped
+	}
+	if w.Cluster != nil && n.AtBoot {
 		n.Manager, n.JoinAt = "ST_JOINING", w.Now+joinTime.Milliseconds()
 	}
 	w.trace("boot %s", n.Name)
@@ -607,7 +623,7 @@ func (w *World) Define() {
 	rg := RG{Name: ksys.ResourceGroup}
 	for _, n := range w.Nodes {
 		rg.Nodes = append(rg.Nodes, Placement{n.Name, "OFFLINE"})
-		n.Manager = "ST_STABLE"
+		n.AtBoot = true
 		n.Last = fmt.Sprintf("JOIN_NODE_CO on node %d", w.Nodes[len(w.Nodes)-1].Number)
 	}
 	// These are clmgr's types of a standard cluster and of a linked one.
@@ -624,7 +640,13 @@ func (w *World) Define() {
 		{"resource_group", ksys.ResourceGroup,
 			[]Attr{{"NODES", strings.Join(names, " ")}, {"APPLICATIONS", ksys.Controller}}},
 	}
+	w.Objects = append(w.Objects, Object{"application_monitor", ksys.StartupMonitor, []Attr{
+		{"MODE", "startup"}, {"STABILIZATION", fmt.Sprint(DefaultSettings().Stabilization.Seconds())},
+	}})
 	w.defineMonitor(DefaultSettings())
+	for _, n := range w.Nodes {
+		w.startServices(n)
+	}
 }
 
 // isLongrunMonitor reports whether o defines the long-running monitor.
@@ -636,6 +658,7 @@ func isLongrunMonitor(o Object) bool {
 func (w *World) defineMonitor(s Settings) {
 	w.Objects = append(slices.DeleteFunc(w.Objects, isLongrunMonitor),
 		Object{"application_monitor", ksys.LongrunMonitor, []Attr{
+			{"MODE", "longrunning"},
 			{"MONITORINTERVAL", fmt.Sprint(s.Interval.Seconds())},
 			{"STABILIZATION", fmt.Sprint(s.Stabilization.Seconds())},
 			{"RESTARTCOUNT", strconv.Itoa(s.RestartCount)},
@@ -646,6 +669,9 @@ func (w *World) defineMonitor(s Settings) {
 // monitorSettings returns the settings that clmgr was given for the long-running monitor, or else the defaults.
 func (w *World) monitorSettings() Settings {
 	s := DefaultSettings()
+	if i := w.find("application_controller", ksys.Controller); i >= 0 {
+		s.Background = get(w.Objects[i].Attrs, "STARTUP_MODE") == "background"
+	}
 	if i := slices.IndexFunc(w.Objects, isLongrunMonitor); i >= 0 {
 		for _, a := range w.Objects[i].Attrs {
 			n, _ := strconv.Atoi(a.Value) // A value that is not a number counts as 0.
