@@ -70,7 +70,8 @@ func answerAsAIX(t *testing.T) *atomic.Int64 {
 // answerFsync ignores errors: a caller that a signal has interrupted asks again.
 func answerFsync(listener uintptr, refused *atomic.Int64) {
 	var call notification
-	_, _, errno := unix.Syscall(unix.SYS_IOCTL, listener, unix.SECCOMP_IOCTL_NOTIF_RECV, uintptr(unsafe.Pointer(&call)))
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, listener, unix.SECCOMP_IOCTL_NOTIF_RECV,
+		uintptr(unsafe.Pointer(&call)))
 	if errno != 0 {
 		return
 	}
@@ -90,7 +91,7 @@ func TestSetupOnAIX(t *testing.T) {
 	refused := answerAsAIX(t)
 	for _, command := range []string{
 		"phaksyssetup --yes --type ha --nodes ksys7001,ksys7002 --disk hdisk5", "phaksyssetup fix-type",
-		"ksysstatus", "ksysstatus --selftest", "phaksyssetup remove --yes",
+		"ksysstatus", "ksysstatus --selftest", "phaksyssetup remove --yes --cluster-name ksys7001_cluster",
 	} {
 		if out, code := l.on("ksys7001", strings.Fields(command)...); code != 0 {
 			t.Fatalf("%s: exit status %d\n%s", command, code, out)

@@ -1,5 +1,5 @@
-// This file stores the long-running monitor's counts. Without them it could not tell how long a daemon has been silent,
-// so they go to SpareDir while the state directory takes no writes. A file there is always the newer one.
+// This file stores the long-running monitor's counts. Without them it could not tell how long a daemon has been
+// silent, so they go to SpareDir while the state directory takes no writes. A file there is always the newer one.
 
 package ksys
 

@@ -70,8 +70,8 @@ func TestTranscripts(t *testing.T) {
 
 var shortNames = map[string]string{
 	"lssrc -s": "status", "lssrc -ls IBM.ConfigRM": "leader", "lsrpdomain": "domain", "lssrc -ls IBM.VMR": "probe",
-	"startsrc": "start", "stopsrc": "stop", "clRGinfo": "groups", "clmgr": "clmgr", "ps": "ps", "errlogger": "errlogger",
-	"lssrc -ls clstrmgrES": "manager", ScriptDir: "files",
+	"startsrc": "start", "stopsrc": "stop", "clRGinfo": "groups", "clmgr": "clmgr", "ps": "ps",
+	"errlogger": "errlogger", "lssrc -ls clstrmgrES": "manager", ScriptDir: "files",
 }
 
 // situation is the clock, the commands and the state folder of a script in TestTranscripts.

@@ -24,7 +24,7 @@ type site struct {
 	fresh, known int
 	// ledUntil has the time at which the node of each fresh process lost the leadership.
 	ledUntil map[int]int64
-	wrong string
+	wrong    string
 }
 
 func newSite(t testing.TB, seed uint64) *site {
