@@ -106,7 +106,7 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 	}
 
 	// m.limit shortens the limit to the time that this call has left.
-	slow, limit := m.now().Sub(m.startedAt) >= slowQueries, m.limit(probeLimit)
+	slow, limit := m.now().Sub(m.triedAt) >= slowQueries, m.limit(probeLimit)
 	switch err := m.daemonNode().DaemonAnswers(ctx, limit); {
 	case err == nil:
 		*silence, m.state.Hangs = Silence{}, 0

@@ -42,6 +42,8 @@ type monitor struct {
 	reportOnly bool
 	// state is what the next call needs to know, and saved is what CounterFile holds.
 	state, saved Counter
+	// triedAt is when the last round of queries began. The wait for an election before it does not make a node slow.
+	triedAt time.Time
 }
 
 // Longrun is longrunmonksys, the long-running monitor. It deletes the flag file, through which the start script tells
@@ -67,6 +69,7 @@ func (m *monitor) check(ctx context.Context) error {
 	m.remove(FlagFile)
 
 	for tries := 0; ; tries++ {
+		m.triedAt = m.now()
 		d := m.Commands.Daemon(ctx, m.limit(QueryLimit))
 		// Leader runs two commands, so each gets half of the time.
 		m.leader = m.Commands.Leader(ctx, m.limit(2*QueryLimit)/2, m.Self)

@@ -11,8 +11,8 @@ import (
 	"github.com/haobox/haobox/internal/ksys"
 )
 
-// serviceWithin is the time that docs/guides/ksys.md promises. It counts from the last event, or from when PowerHA
-// runs the group again.
+// serviceWithin is the time that docs/guides/ksys.md promises for a pair, and half of it for each node. It counts from
+// the last event, or from when PowerHA runs the group again.
 const serviceWithin = 10 * time.Minute
 
 // site is a story of an administrator's ordinary operations, mixed with crashes and hangs. It has the default
@@ -28,7 +28,8 @@ type site struct {
 }
 
 func newSite(t testing.TB, seed uint64) *site {
-	nodes, background := 2+int(seed%5/4), seed%4 != 0 // PowerHA's default is the background.
+	const background = true // That is PowerHA's default, and phaksyssetup leaves it.
+	nodes := 2 + int(seed%5/4)
 	return siteOf(newHistory(t, seed, nodes, ksys.PolicyPaper, background))
 }
 
@@ -65,9 +66,9 @@ func (s *site) serves() bool {
 	return online && n != nil && n.VMR().State == stateActive && n.VMR().PID == s.fresh && !w.silent(n)
 }
 
-// expectService records a fault unless KSYS serves after serviceWithin.
+// expectService records a fault unless KSYS serves after the promised time.
 func (s *site) expectService() {
-	s.wait(serviceWithin)
+	s.wait(serviceWithin / 2 * time.Duration(len(s.nodes)))
 	if !s.serves() && s.wrong == "" {
 		s.wrong = fmt.Sprintf("no KSYS at T+%d:\n%s%s", s.sim.World.Now/1000, s.sim.Status().Table(),
 			strings.Join(s.sim.Trace[max(len(s.sim.Trace)-70, 0):], "\n"))
