@@ -71,6 +71,10 @@ func showStatus(c *cli.Context, env platform.Env, m ksys.Machine) error {
 	for {
 		report, installed := g.Report(c.Context, c.Bool("preconfig"))
 		if !installed && !c.Bool("local") {
+			_, faults := ksys.ReadConfig(env, m) // They may be why the commands were not found.
+			for _, fault := range faults {
+				fmt.Fprintf(env.Stderr, "%s: %v\n", statusName, fault)
+			}
 			return exit.Errorf(ksys.ExitNoCluster, "%s: PowerHA SystemMirror is not installed: "+
 				"clmgr, clcmd and clRGinfo were not found; use --local to check only this node", statusName)
 		}

@@ -2,6 +2,8 @@ package ksystools
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"net"
 	"os"
 
@@ -46,6 +48,10 @@ func Machine() ksys.Machine {
 			return d, nil
 		},
 		ReadTrusted: statedir.ReadTrusted, AppendLog: statedir.AppendRotated,
+		Exists: func(dir string) bool {
+			_, err := os.Stat(dir)
+			return !errors.Is(err, fs.ErrNotExist)
+		},
 		Resolve: func(ctx context.Context, host string) ([]string, error) {
 			ctx, cancel := context.WithTimeout(ctx, ksys.QueryLimit)
 			defer cancel()

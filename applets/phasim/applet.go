@@ -89,7 +89,7 @@ func Run(
 				&cli.StringFlag{Name: "scenario", Usage: "play the scenario `NAME`; 'list' lists them"},
 				&cli.StringFlag{
 					Name: "until", Value: "600",
-					Usage: "stop at `CONDITION`: a number of seconds, or an expression of assert",
+					Usage: "stop at `CONDITION`: a number of further seconds, or an expression of assert",
 				},
 				&cli.BoolFlag{Name: "normalize", Usage: "leave times and process ids out of the log"}),
 			sub("show", "", "print the simulated cluster", t.show),

@@ -93,13 +93,19 @@ func ReadConfig(env platform.Env, m Machine) (c Config, faults []error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return DefaultConfig(), []error{fmt.Errorf("configuration ignored: %w", err)}
 	}
-	return ParseConfig(string(text))
+	return ParseConfig(string(text), m.Exists)
 }
 
 // ParseConfig is ReadConfig for a text.
-func ParseConfig(text string) (Config, []error) {
+func ParseConfig(text string, exists func(dir string) bool) (Config, []error) {
 	c := DefaultConfig()
-	faults := settings.Read(ConfigFile, []byte(text), c.set)
+	faults := settings.Read(ConfigFile, []byte(text), func(key, value string) error {
+		// Without any command, the stop script would fail, and put the group in ERROR.
+		if key == "path" && !slices.ContainsFunc(strings.Split(value, ":"), exists) {
+			return errors.New("none of these directories exists")
+		}
+		return c.set(key, value)
+	})
 	return c, faults
 }
 

@@ -181,7 +181,9 @@ func (g *Gatherer) askThisNode(ctx context.Context, v *NodeView) {
 	}
 }
 
-func parseManagerInto(v *NodeView, text string) { v.Manager = ClusterManagerState(text) }
+func parseManagerInto(v *NodeView, text string) {
+	v.Manager, v.ForcedDown = ClusterManagerState(text), ForcedDown(text)
+}
 
 func parseLeaderInto(v *NodeView, text string) {
 	if name, _, err := ParseLeader(text); err == nil {

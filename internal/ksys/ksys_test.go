@@ -93,27 +93,30 @@ func TestFlag_RoundTrip(t *testing.T) {
 	})
 }
 
+func exists(dir string) bool { return dir == "/a" }
+
 func TestParseConfig(t *testing.T) {
 	t.Parallel()
-	c, err := ParseConfig("# a comment\nstatedir = /x/y/\nPolicy=\"Strict\" # why\n\nflag_max_age = 60\n" +
-		"leader_confirm=0\nstop_mode=restart\n" +
-		"leader_unknown=assume-local\nunknown_tolerance=3\ndeep_probe=no\nhang_checks=5\nbusy_checks=9\n" +
-		"path=/a:/b\nnode=n7\n")
+	c, err := ParseConfig("# a comment\nstatedir = /x/y/\nPolicy=\"Strict\" # why\n\nflag_max_age = 60\n"+
+		"leader_confirm=0\nstop_mode=restart\n"+
+		"leader_unknown=assume-local\nunknown_tolerance=3\ndeep_probe=no\nhang_checks=5\nbusy_checks=9\n"+
+		"path=/a:/b\nnode=n7\n", exists)
 	want := Config{StateDir: "/x/y", Path: []string{"/a", "/b"}, Node: "n7", Policy: PolicyStrict,
 		FlagMaxAge: time.Minute, StopMode: "restart",
 		AssumeLocal: true, UnknownTolerance: 3, HangChecks: 5, BusyChecks: 9}
 	if d := cmp.Diff(want, c); err != nil || d != "" {
 		t.Errorf("error %v (-want +got):\n%s", err, d)
 	}
-	if c, err := ParseConfig(""); err != nil || cmp.Diff(DefaultConfig(), c) != "" {
+	if c, err := ParseConfig("", exists); err != nil || cmp.Diff(DefaultConfig(), c) != "" {
 		t.Errorf("empty: %+v, %v", c, err)
 	}
 	// All faults in one run, each with its line, and the default stays.
-	c, err = ParseConfig("policy = loose\nnonsense\nstatedir = x\nflag_max_age = -1\nwhat = 1\npath = .:/a\n")
-	if len(err) != 6 || cmp.Diff(DefaultConfig(), c) != "" {
+	c, err = ParseConfig("policy = loose\nnonsense\nstatedir = x\nflag_max_age = -1\nwhat = 1\npath = .:/a\n"+
+		"path = /missing\n", exists)
+	if len(err) != 7 || cmp.Diff(DefaultConfig(), c) != "" {
 		t.Fatalf("config %+v, faults %v", c, err)
 	}
-	for i := range 6 {
+	for i := range 7 {
 		if !strings.Contains(err[i].Error(), "ksys.conf:"+strconv.Itoa(i+1)) {
 			t.Errorf("no fault in line %d: %v", i+1, err)
 		}
@@ -133,6 +136,6 @@ func FuzzFlag(f *testing.F) {
 			t.Errorf("fresh with state %q", s)
 		}
 		ParseCounter(data)
-		_, _ = ParseConfig(string(data))
+		_, _ = ParseConfig(string(data), exists)
 	})
 }

@@ -90,6 +90,17 @@ func ClusterManagerState(text string) string {
 	return ""
 }
 
+// ForcedDown returns the nodes that were stopped with "unmanage", from the long status of clstrmgrES. They remain
+// ST_STABLE, but take no groups.
+func ForcedDown(text string) []string {
+	for line := range strings.Lines(text) {
+		if nodes, ok := strings.CutPrefix(strings.TrimSpace(line), "Forced down node list:"); ok {
+			return SplitList(nodes)
+		}
+	}
+	return nil
+}
+
 // Attribute is one ATTR="value" line of clmgr.
 type Attribute struct{ Key, Value string }
 

@@ -296,6 +296,10 @@ func TestJudge(t *testing.T) {
 		{"linked cluster", func(o *Observation) { o.ClusterType, o.Ksys.Type = "LC", "DR" }, "", 0},
 		{"flag of a recent start", func(o *Observation) { o.Flag = FlagFresh }, "", 0},
 		{"flag left on a standby", func(o *Observation) { o.Flag, o.Local = FlagFresh, "ksys7002" }, "C7 warn", 1},
+		{"unmanaged", func(o *Observation) { o.Nodes[0].ForcedDown = []string{"ksys7002"} }, "C1 fail", 2},
+		{"a stand-in", func(o *Observation) {
+			o.Groups[0].State, o.Groups[1].State, o.Nodes[1].Manager = "OFFLINE", "ONLINE", "ST_INIT"
+		}, "C1 fail C4 warn", 2},
 		{"faulty files", func(o *Observation) { o.Nodes[1].Faults = []string{"x"} }, "C8 warn", 1},
 		{"files unknown", func(o *Observation) { o.Nodes[0].FaultsWhy = "x" }, "C8 unknown", 3},
 		{"the leader's daemon is down, and the group is elsewhere", func(o *Observation) {
@@ -359,6 +363,7 @@ func TestJudge_Takeover(t *testing.T) {
 		"the leader's files":   {func(o *Observation) { o.Nodes[1].Faults = []string{"x"} }, HealthOK},
 		"the standby's files":  {func(o *Observation) { o.Nodes[0].Faults = []string{"x"} }, HealthWarn},
 		"its PowerHA is off":   {func(o *Observation) { o.Nodes[0].Manager = "ST_INIT" }, HealthWarn},
+		"it is unmanaged":      {func(o *Observation) { o.Nodes[1].ForcedDown = []string{"KSYS7002"} }, HealthWarn},
 		"its daemon is down":   {func(o *Observation) { o.Nodes[0].Daemon.State = DaemonDown }, HealthWarn},
 		"its daemon is silent": {func(o *Observation) { o.Nodes[0].Silent = true }, HealthWarn},
 		"it is gone":           {func(o *Observation) { o.Nodes = o.Nodes[1:] }, HealthWarn},

@@ -53,10 +53,10 @@ func (s *Script) Compare(fingerprint string) int {
 	theirScripts, theirSettings, _ := strings.Cut(fingerprint, ":")
 	scripts, settings := s.fingerprint()
 	if scripts != theirScripts {
-		faults = append(faults, "haobox or the scripts in "+ScriptDir+" differ; install the same package on all nodes")
+		faults = append(faults, "haobox or the scripts in "+ScriptDir+" differ between the nodes")
 	}
 	if settings != theirSettings {
-		faults = append(faults, "the settings in "+ConfigFile+" differ")
+		faults = append(faults, "the settings in "+ConfigFile+" differ between the nodes")
 	}
 	for _, fault := range faults {
 		fmt.Fprintln(s.Env.Stdout, fault)
@@ -91,6 +91,10 @@ func (m *monitor) reportUnready(ctx context.Context) {
 		}
 		faults, err := m.faultsOf(ctx, lookupLimit, g.Node)
 		m.logError(err)
+		manager, _ := m.Commands.On(g.Node).Run(ctx, m.limit(lookupLimit), "lssrc", "-ls", "clstrmgrES")
+		if ClusterManagerState(manager.Stdout) == "ST_INIT" || slices.Contains(ForcedDown(manager.Stdout), g.Node) {
+			faults = append(faults, "PowerHA is stopped there")
+		}
 		for _, fault := range faults {
 			m.crit(g.Node + " may not be able to take over: " + fault)
 		}

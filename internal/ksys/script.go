@@ -36,6 +36,8 @@ type Machine struct {
 	OpenStore   func(path string) (Store, error)
 	ReadTrusted func(path string) ([]byte, error)
 	AppendLog   func(path, line string, limit int64, keep int) error
+	// Exists reports whether there is a folder of commands. Like a command, it is not below the root of Env.FS.
+	Exists func(dir string) bool
 	// Resolve returns the addresses of a host.
 	Resolve func(ctx context.Context, host string) ([]string, error)
 	PID     int

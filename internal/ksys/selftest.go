@@ -99,7 +99,7 @@ func (t *selfTest) query(argv ...string) (string, error) {
 
 func (t *selfTest) files() error {
 	if err := t.Store.Replace(probeFile, nil); err != nil {
-		return err
+		return fmt.Errorf("%w; make %s writable", err, t.Config.StateDir)
 	}
 	defer t.remove(probeFile)
 	release, err := t.Store.Lock(probeFile, "test\n")

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 )
 
 // noneLoaded is Counter.Loaded while no leader's daemon is known to have loaded the configuration.
@@ -61,16 +60,11 @@ func (s *Script) askLeader(ctx context.Context) (leaderNeed, Daemon) {
 	return needGroup, d
 }
 
-// takesNoGroups reads the long status of a node's cluster manager. A node that was stopped with "unmanage" remains
-// ST_STABLE, and is listed as forced down. It does not matter which node is listed, because standing in does no harm.
+// takesNoGroups reads the long status of a node's cluster manager. It does not matter which node is forced down,
+// because standing in does no harm.
 func takesNoGroups(status string) bool {
-	for line := range strings.Lines(status) {
-		nodes, found := strings.CutPrefix(strings.TrimSpace(line), "Forced down node list:")
-		if found && strings.TrimSpace(nodes) != "" {
-			return true
-		}
-	}
-	return slices.Contains([]string{"ST_INIT", "NOT_CONFIGURED", "ST_JOINING"}, ClusterManagerState(status))
+	stopped := slices.Contains([]string{"ST_INIT", "NOT_CONFIGURED", "ST_JOINING"}, ClusterManagerState(status))
+	return stopped || len(ForcedDown(status)) > 0
 }
 
 // daemonNode runs commands on the node whose daemon the script looks after.

@@ -49,7 +49,9 @@ type NodeView struct {
 	Name string
 	// Manager is the state of the cluster manager, "" when unknown.
 	Manager string
-	Daemon  Daemon
+	// ForcedDown are the nodes that it lists as stopped with "unmanage".
+	ForcedDown []string
+	Daemon     Daemon
 	// Silent says that the active daemon did not answer. Otherwise ProbeWhy, if set, says why it could not be asked.
 	Silent   bool
 	ProbeWhy string
@@ -187,6 +189,13 @@ func (ck *checker) missing(node string) bool {
 	return !answered && ck.o.Reached && !ck.unmatched
 }
 
+// unmanaged reports whether any node lists this one as stopped with "unmanage".
+func (ck *checker) unmanaged(node string) bool {
+	return slices.ContainsFunc(ck.o.Nodes, func(v NodeView) bool {
+		return slices.ContainsFunc(v.ForcedDown, func(name string) bool { return ShortName(name) == node })
+	})
+}
+
 // Judge makes a report of an observation. preconfig asks for the stricter check before KSYS is configured: a daemon
 // that is not active is then a failure on any node, and not only on the owner.
 func Judge(o Observation, preconfig bool) Report {
@@ -301,6 +310,8 @@ func (ck *checker) checkManagers() Check {
 			c.add(HealthWarn, "%s is %s", n, v.Manager)
 		case v.Manager != "ST_STABLE":
 			c.add(HealthFail, "%s is %s", n, v.Manager)
+		case ck.unmanaged(n):
+			c.add(HealthFail, "%s was stopped with MANAGE=unmanage", n)
 		}
 	}
 	return c
@@ -336,6 +347,9 @@ func (ck *checker) checkLeaders() Check {
 
 // checkGroup checks that the resource group is online on exactly one node. If so, it sets ck.owner.
 func (ck *checker) checkGroup() Check {
+	if !ck.o.GroupsKnown && ck.views[ck.nodeOf(ck.o.Local)].Manager == "ST_INIT" {
+		return finding(HealthUnknown, "PowerHA is stopped on this node; run ksysstatus on another one")
+	}
 	if !ck.o.GroupsKnown {
 		return finding(HealthUnknown, "clRGinfo does not answer")
 	}
@@ -368,12 +382,16 @@ func (ck *checker) checkGroup() Check {
 // checkGroupOnLeader checks that the group is where the leader is.
 func (ck *checker) checkGroupOnLeader() Check {
 	switch {
-	case ck.leader == "" || ck.owner == "":
-		return finding(HealthUnknown, "the group leader or the owner of %s is unknown", ResourceGroup)
+	case ck.leader == "":
+		return finding(HealthUnknown, "the group leader is unknown")
+	case ck.owner == "":
+		return finding(HealthUnknown, "no node is known to have %s online", ResourceGroup)
 	case ck.nodeOf(ck.leader) == ck.owner:
 		return Check{}
 	case ck.unmatched:
 		return finding(HealthUnknown, "clmgr does not report the host name of %s", ck.owner)
+	case ck.views[ck.nodeOf(ck.leader)].Manager == "ST_INIT":
+		return finding(HealthWarn, "%s stands in for %s, whose PowerHA is stopped", ck.owner, ck.nodeOf(ck.leader))
 	}
 	return finding(HealthFail, "%s is on %s, but the group leader is %s",
 		ResourceGroup, ck.owner, ck.nodeOf(ck.leader))

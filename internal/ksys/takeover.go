@@ -39,7 +39,7 @@ func (ck *checker) checkTakeover() Check {
 		switch {
 		case v.Manager == "", v.Daemon.State == DaemonUnknown, notAsked:
 			c.add(HealthUnknown, "it is unknown whether %s can take over", n)
-		case v.Manager != "ST_STABLE", v.Daemon.State != DaemonActive, v.Silent, len(v.Faults) > 0:
+		case v.Manager != "ST_STABLE", ck.unmanaged(n), v.Daemon.State != DaemonActive, v.Silent, len(v.Faults) > 0:
 			c.add(HealthWarn, "%s is not ready to take over; do not stop %s", n, ck.owner)
 		default:
 			ready = append(ready, n)

@@ -229,10 +229,8 @@ func (w *World) longStatus(n *Node, name string) Answer {
 	switch name {
 	case "clstrmgrES":
 		out := "Current state: " + n.Manager + "\nCLversion: 17\nlocal node vrmf is 7221\ncluster fix level is \"1\"\n"
-		for _, m := range w.Nodes {
-			if m.Unmanaged {
-				out += "Forced down node list: " + m.label() + "\n"
-			}
+		if nodes := w.forcedDown(); len(nodes) > 0 {
+			out += "Forced down node list: " + strings.Join(nodes, " ") + "\n"
 		}
 		if n.Last != "" {
 			out += "Last event run was " + n.Last + "\n"

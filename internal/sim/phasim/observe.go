@@ -28,7 +28,7 @@ func (w *World) Observe() ksys.Observation {
 			continue
 		}
 		v := ksys.NodeView{
-			Name: w.FQDN(n), Manager: n.Manager, Silent: w.silent(n),
+			Name: w.FQDN(n), Manager: n.Manager, ForcedDown: w.forcedDown(), Silent: w.silent(n),
 			Daemon: ksys.Daemon{State: ksys.DaemonState(n.VMR().State), PID: n.VMR().PID},
 		}
 		if err := w.writeFault(n); err != nil {

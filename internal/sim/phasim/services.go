@@ -102,6 +102,16 @@ func (w *World) stopServices(n *Node, how EventKind) {
 	w.post(Event{Kind: how, Node: n.Name})
 }
 
+// forcedDown lists the nodes that were stopped with MANAGE=unmanage.
+func (w *World) forcedDown() (labels []string) {
+	for _, n := range w.Nodes {
+		if n.Unmanaged {
+			labels = append(labels, n.label())
+		}
+	}
+	return labels
+}
+
 // clmgrServices is "clmgr online" or "clmgr offline" for some nodes. WHEN says whether it applies now, after each
 // boot ("restart"), or both.
 func (w *World) clmgrServices(action string, nodes []*Node, attrs []Attr) Answer {
@@ -110,7 +120,10 @@ func (w *World) clmgrServices(action string, nodes []*Node, attrs []Attr) Answer
 		"": NodeStoppedOffline, "offline": NodeStoppedOffline, "move": NodeStoppedMove, "unmanage": NodeUnmanaged,
 	}
 	how, isStop := stops[manage]
+	other := slices.IndexFunc(attrs, func(a Attr) bool { return a.Key != "WHEN" && a.Key != "MANAGE" })
 	switch {
+	case other >= 0:
+		return clmgrError("the attribute %s is not simulated.", attrs[other].Key)
 	case !slices.Contains([]string{"now", "restart", "both"}, when):
 		return clmgrError("WHEN=%s is not known.", when)
 	case action == "offline" && !isStop, action == "online" && manage != "" && manage != "auto":
