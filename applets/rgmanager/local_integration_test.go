@@ -224,7 +224,7 @@ func TestLife(t *testing.T) {
 }
 
 // TestScript_StartsSlowly: a script whose server is not ready yet is left alone when its launcher exits. The end of
-// its last process is noticed.
+// its last process is noticed at once.
 func TestScript_StartsSlowly(t *testing.T) {
 	t.Parallel()
 	real(t)
@@ -240,7 +240,7 @@ case $1 in
 start)
 	S=%[1]s setsid sleep 100000 >/dev/null 2>&1 </dev/null &
 	echo $! >%[1]s/launcher.n1.pid;;
-status) exit 3;;
+status) echo >>%[1]s/checks; exit 3;;
 esac
 exec %[2]s.server $1
 `, l.shared, file), 0o755)
@@ -265,12 +265,19 @@ exec %[2]s.server $1
 		}
 		return nil
 	})
-	if slices.Contains(m.log(), "[script] Executing /web status") {
-		t.Fatal("the script was checked while its server was starting")
+	checks := func() int { text, _ := os.ReadFile(filepath.Join(l.shared, "checks")); return len(text) }
+	before := checks()
+	l.eventually("a check has failed since, and the next one has begun", func() error {
+		if checks() < before+2 {
+			return errShort(m.log())
+		}
+		return nil
+	})
+	if m.pid("web") != server {
+		t.Fatal("the server was restarted while it was starting")
 	}
 
 	kill(server)
-	m.logged("[script] Executing /web status")
 	m.logged("Recovering failed service service:web")
 }
 

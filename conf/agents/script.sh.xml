@@ -30,7 +30,7 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
-    <traits label="Script" may_provide="1" may_listen="1">
+    <traits label="Script" may_provide="1" may_listen="1" warms_up="1">
       <summary parameter="file" format="%s"/>
     </traits>
   </special>

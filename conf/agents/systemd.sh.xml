@@ -45,7 +45,7 @@
     <action name="validate-all" timeout="20"/>
   </actions>
   <special tag="rgmanager">
-    <traits label="Systemd Unit" may_provide="1" may_listen="1">
+    <traits label="Systemd Unit" may_provide="1" may_listen="1" warms_up="1">
       <summary parameter="unit" format="unit %s"/>
     </traits>
   </special>

@@ -41,6 +41,12 @@ const threeToChange = `<cluster name="c" config_version="1">
 </cluster>
 `
 
+// A start that leaves nothing to look at has its whole grace period, which the interval keeps short.
+const (
+	goodScript  = `"/good"/>`
+	dyingScript = `"/dies"><action name="status" depth="*" interval="1"/></script>`
+)
+
 // fenceAgent knows one password.
 const fenceAgent = `#!/bin/sh
 grep -qx 'passw[or]*d=right' || { echo wrong password; exit 1; }
@@ -148,7 +154,7 @@ func TestTransaction_RollsBack(t *testing.T) {
 		t.Errorf("the clients have waited for %d failed starts, want one", len(tried))
 	}
 	// The file of version 1 is not outdated by that. A start that does not last is no start.
-	c.n1.run(1, strings.Replace(c.conf, "/good", "/dies", 1), "config apply -", "its status check fails",
+	c.n1.run(1, strings.Replace(c.conf, goodScript, dyingScript, 1), "config apply -", "its status check fails",
 		"is running on n2 again")
 	// A service that would wait for one that is stopped has not failed, but would be down all the same.
 	c.n1.run(1, "", "service set web depend=service:off --yes", "it depends on off, which is disabled")
@@ -173,7 +179,7 @@ func TestTransaction_RollsBackNoGoodChange(t *testing.T) {
 func TestTransaction_RollsBackToAFileWithFaults(t *testing.T) {
 	t.Parallel()
 	c := startThree(t, `name="off"`, `name="off" colour="red"`)
-	c.n1.run(1, strings.NewReplacer(` colour="red"`, "", "/good", "/dies").Replace(c.conf),
+	c.n1.run(1, strings.NewReplacer(` colour="red"`, "", goodScript, dyingScript).Replace(c.conf),
 		"config apply -", "is running on n2 again")
 }
 
@@ -183,7 +189,7 @@ func TestTransaction_RestoresWhatWas(t *testing.T) {
 	more := strings.Replace(c.conf, "</rm>", `<service name="x"/></rm>`, 1)
 	c.n1.run(0, more, "config apply -")
 	c.n1.run(0, "", "service stop x")
-	broken := strings.Replace(c.conf, "/good", "/dies", 1)
+	broken := strings.Replace(c.conf, goodScript, dyingScript, 1)
 	c.n1.run(1, broken, "config apply - --overwrite", "is running on n2 again")
 	c.n1.Await("disabled", "clustat", "-s", "x")
 	// A node that cannot see the services does not lead their change.
@@ -206,7 +212,7 @@ func TestTransaction_WhileRGManagersStart(t *testing.T) {
 	}
 	awaitFile(t, c.n2, "/held")
 
-	_, wait := c.beginApply(t, "/dies")
+	_, wait := c.beginApplyOf(t, strings.Replace(c.conf, goodScript, dyingScript, 1))
 	for _, n := range all {
 		awaitFile(t, n, "/run/haobox/change.json")
 	}
@@ -229,7 +235,7 @@ func TestTransaction_WhileTheOwnerStarts(t *testing.T) {
 	c.n2.Start("rgmanager", "-f")
 	awaitFile(t, c.n2, "/held")
 
-	_, wait := c.beginApply(t, "/dies")
+	_, wait := c.beginApplyOf(t, strings.Replace(c.conf, goodScript, dyingScript, 1))
 	awaitFile(t, c.n2, "/run/haobox/change.json")
 	c.n2.release()
 	if out := wait(); !strings.Contains(out, "its status check fails") {
@@ -241,7 +247,7 @@ func TestTransaction_WhileTheOwnerStarts(t *testing.T) {
 func TestTransaction_WhileServicesAreUnknown(t *testing.T) {
 	t.Parallel()
 	c := startWithUnknownService(t)
-	broken := strings.Replace(c.conf, "/good", "/dies", 1)
+	broken := strings.Replace(c.conf, goodScript, dyingScript, 1)
 	c.n1.run(1, broken, "config apply -", "rgmanager is still starting on n2")
 	// The members cannot name a service either, but a node without rgmanager must not conclude that none is running.
 	c.killManagers(c.n1, c.n3)

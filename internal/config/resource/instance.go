@@ -191,6 +191,10 @@ type Report struct {
 	Fault FaultClass `json:"-"`
 	// Restarted says that the resource works, but has been restarted on request since its last check.
 	Restarted bool `json:"-"`
+	// Starting says that a start or a check has succeeded only because the resource is in its grace period.
+	Starting bool `json:"-"`
+	// Down says that a failed check has found the resource's unit down, so that no grace period can help.
+	Down bool `json:"-"`
 	// Crash describes a failure since the last check that somebody else has repaired already, or is "".
 	Crash string `json:"-"`
 	// Position is nil if it is not known.

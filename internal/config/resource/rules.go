@@ -840,12 +840,12 @@ var builtinTraits = [...]Traits{
 	}, NoFiles: true, BindsAddresses: true, RequiresAddress: true, Units: "smbd.service nmbd.service smb.service nmb.service"},
 	{Type: "script", Label: "Script", Summary: []SummaryPart{
 		{Param: "file", Format: "%s"},
-	}, MayProvide: true, MayListen: true},
+	}, MayProvide: true, WarmsUp: true, MayListen: true},
 	{Type: "service", NoFiles: true, NoProcesses: true},
 	{Type: "smb", Replacement: "use samba", BindsAddresses: true},
 	{Type: "systemd", Label: "Systemd Unit", Summary: []SummaryPart{
 		{Param: "unit", Format: "unit %s"},
-	}, MayProvide: true, MayListen: true},
+	}, MayProvide: true, WarmsUp: true, MayListen: true},
 	{Type: "tomcat-5", Label: "Tomcat 5", Replacement: "use systemd with the unit of Tomcat", BindsAddresses: true},
 	{Type: "tomcat-6", Label: "Tomcat 6", Replacement: "use systemd with the unit of Tomcat", BindsAddresses: true},
 	{Type: "vm", Label: "Virtual Machine", AlternativeTo: "VirtualDomain", HiddenPorts: true},

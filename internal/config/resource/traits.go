@@ -35,6 +35,8 @@ type Traits struct {
 	NoProcesses bool `xml:"no_processes,attr"`
 	// ChecksServing is true if its agent can tell whether the server serves, so that it needs no health check.
 	ChecksServing bool `xml:"checks_serving,attr"`
+	// WarmsUp is true if its start may return before its server is ready, so that it has a grace period.
+	WarmsUp bool `xml:"warms_up,attr"`
 	// HiddenPorts is true if the ports of its processes say nothing about what it serves. The helpers of NFS have
 	// random ones, and those of a virtual machine are inside the guest.
 	HiddenPorts bool `xml:"hidden_ports,attr"`

@@ -66,6 +66,8 @@ type Call struct {
 	Params []Param
 	// Log gets the agent's messages; nil means those of the dialect.
 	Log func(level slog.Level, text string)
+	// Starting says that the resource is in its grace period. A check then passes only if the server is ready.
+	Starting bool
 	// Terse is true if nobody reads the debug lines of a successful check.
 	Terse bool
 	// Scanner is shared by the calls of a daemon. It may be nil.

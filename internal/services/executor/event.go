@@ -172,6 +172,8 @@ type RunAgent struct {
 	FailureExpected bool
 	// Adopting says that this is the check of a resource that an earlier process has left started.
 	Adopting bool
+	// MayWait says that this is the first check after a start, which must not slow a wave of starts down.
+	MayWait bool
 	// ProvenOffOwner is the name of the service's last owner during a takeover, else "". That node
 	// is proven off, but corosync may still list it as a member.
 	ProvenOffOwner string

@@ -63,6 +63,8 @@ type job struct {
 	interrupted bool   // it is a check that has found a resource down on purpose
 	epoch       uint64 // the epoch of the service when the job began
 	beganAt     time.Time
+	// starting are the resources whose grace periods the job has begun.
+	starting []*resource.Node
 }
 
 // isFor reports whether a job has one of some purposes. j may be nil.
@@ -262,6 +264,7 @@ func (jr *jobRunner) agentCall(r *run) RunAgent {
 	case call.Action == "status":
 		a.FailureExpected = call.Node.State != resource.Started || call.Node.InOutage()
 	}
+	a.MayWait = j.purpose == forStatus && j.service.justStarted
 	a.Adopting = j.purpose == forAdopt && j.service.Started()
 	if t := j.service.takeover; t != nil {
 		a.ProvenOffOwner = jr.st.NodeName(t.owner)
@@ -316,6 +319,9 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	}
 
 	r.step.Exit = ev.Exit
+	if ev.Report.Starting {
+		j.noteStarting(r.step)
+	}
 	if j.op == resource.Status && ev.failed() {
 		r.step.Fault = ev.Report.Fault
 		jr.noteOutage(j, r.step)
@@ -338,6 +344,16 @@ func (jr *jobRunner) runEnded(ev AgentEnded) {
 	if len(j.runs) == 0 {
 		jr.advance(j)
 	}
+}
+
+// noteStarting takes the result of an agent whose resource is in its grace period. A check has then neither passed nor
+// failed, and is repeated soon.
+func (j *job) noteStarting(step *resource.Step) {
+	if step.Action == "status" {
+		step.Exit = resource.ExitUnknown
+		return
+	}
+	j.starting = append(j.starting, step.Node)
 }
 
 // noteExit keeps the exit status of an agent for the report of the job. If the agent has failed, its resource becomes
@@ -383,6 +399,12 @@ func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 	l := j.service
 	l.job = nil
 	l.EndJob()
+	// Only a check that passes ends a grace period. If that were the first regular one, a server that is ready at once
+	// and then hangs would be excused.
+	for _, n := range j.starting {
+		n.Recheck()
+	}
+	l.justStarted = len(j.starting) > 0
 	if j.op == resource.Status && l.Tree() != nil {
 		jr.services.scheduleCheck(l)
 		if j.operation != nil && j.operation.Findings().Undecided() {

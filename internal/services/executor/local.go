@@ -61,6 +61,7 @@ type localService struct {
 	catchUp        deadline    // replicator: how long a stop waits for the next synchronous standby
 	notified       notified    // notifier
 	job            *job        // jobRunner: the operation under way, or nil
+	justStarted    bool        // jobRunner: the last job has begun a grace period
 	unchecked      unchecked   // jobRunner
 	outage         outage      // jobRunner
 	verdict        verdict     // worker: the last failure of the whole service

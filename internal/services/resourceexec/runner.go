@@ -78,6 +78,8 @@ type Job struct {
 	Tolerance time.Duration
 	// MaxPause is how long its disk may stop answering. It extends the enforced timeout of a job that changes it.
 	MaxPause time.Duration
+	// Grace is how long the resource may be starting, or 0; see grace.go.
+	Grace time.Duration
 	// ExpectFailure says that a failure is not worth a notice, as in a status check of what was not started.
 	ExpectFailure bool
 	// Adopting says that the resource should be running all the same, because an earlier process has started it.
@@ -92,6 +94,8 @@ type Job struct {
 
 	// failure is set by Run. It is a pointer, so that all copies of the job share it.
 	failure *failureReason
+	// starting says that the job is a check within the grace period.
+	starting bool
 }
 
 // failureReason keeps the line of a run that tells best why it failed. That is the last line with the highest level,
@@ -279,8 +283,11 @@ type Runner struct {
 	Log func(j Job, level slog.Level, text string)
 	// Debugging reports whether anybody reads lines of level debug. nil means yes.
 	Debugging func() bool
+	// Processes is watch.Processes, which works without control groups too. Only jobs with a Grace need it.
+	Processes func() (map[string][]int, error)
 
 	lookedUpAt sync.Map // by file name: the time.Time when the file was last found missing, or to be ours
+	starts     sync.Map // by the name of its file: the startRecord of a resource
 	scanner    agents.ProcessScanner
 }
 
@@ -289,7 +296,7 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 	j.failure.record(level, text)
 	// The start of an instance's ping is repeated every few seconds while its hosts are silent.
 	repeatedStart := j.OfInstance && j.Type == "ping" && j.Action == "start"
-	if len(j.Unmounted) > 0 || repeatedStart {
+	if len(j.Unmounted) > 0 || repeatedStart || j.starting {
 		level = slog.LevelDebug
 	}
 	r.Log(j, level, text)
@@ -300,6 +307,14 @@ func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
 // broken off is in the log for debugging only, anything else is a warning, for
 // something may be half done.
 func (r *Runner) Run(ctx context.Context, j Job) Result {
+	if j.Grace > 0 {
+		return r.runWithGrace(ctx, j)
+	}
+	return r.runOnce(ctx, j)
+}
+
+// runOnce is Run without a grace period.
+func (r *Runner) runOnce(ctx context.Context, j Job) Result {
 	start := r.Env.Clock.Now()
 	j.failure = &failureReason{}
 	watched, endWatch := r.watchStop(ctx, j)
@@ -458,6 +473,7 @@ func (r *Runner) call(a *agents.Agent, j Job) (*agents.Call, error) {
 		return nil, err
 	}
 	c.Others, c.Scanner, c.Tolerance = j.Others, &r.scanner, j.Tolerance
+	c.Starting = j.starting
 	c.Terse = r.Debugging != nil && !r.Debugging()
 	if j.Enforced {
 		c.Enforced = j.enforcedLimit()

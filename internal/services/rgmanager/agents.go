@@ -80,6 +80,17 @@ func (p *agentQueue) counter(a *agent) (n *int, limit int) {
 	return &p.actions, maxActions
 }
 
+// inWave reports whether more actions are wanted than may run at a time. The end of one then calls startAgents again.
+func (p *agentQueue) inWave() bool {
+	wanted := p.actions
+	for _, a := range p.waiting {
+		if !a.killed && !a.isCheck() {
+			wanted++
+		}
+	}
+	return wanted > maxActions
+}
+
 // startAgents starts the agents that may run now.
 func (d *Daemon) startAgents() {
 	p := &d.agents
@@ -87,13 +98,15 @@ func (d *Daemon) startAgents() {
 		return
 	}
 	mayAct, stillWaiting := d.core.MayAct(), p.waiting[:0]
+	inWave := p.inWave()
 	for _, a := range p.waiting {
 		if a.killed {
 			continue
 		}
 		n, limit := p.counter(a)
 		permitted := mayAct || startsNothing(a.RunAgent)
-		if !permitted || *n >= limit {
+		givesWay := a.MayWait && inWave
+		if !permitted || givesWay || *n >= limit {
 			stillWaiting = append(stillWaiting, a)
 			continue
 		}

@@ -215,3 +215,21 @@ func TestAgents_KilledInAPause(t *testing.T) {
 		}
 	}
 }
+
+// The first check after a start gives way to a wave of starts. Any other check does not.
+func TestAgents_FirstCheckGivesWay(t *testing.T) {
+	t.Parallel()
+	m := working(t)
+	for id := range uint64(maxActions + 1) {
+		m.run(2000+id, "start")
+	}
+	m.startAgents()
+	m.did = nil
+	m.perform(executor.RunAgent{ID: 3000, MayWait: true,
+		Call: resource.Call{Node: m.Resources().Tree[0], Action: "status"}})
+	m.run(3001, "monitor")
+	m.startAgents()
+	m.want("monitor")
+	m.ends["start"](executor.AgentEnded{})
+	m.want("start", "status")
+}

@@ -55,11 +55,9 @@ type unitRecord struct {
 	Invocation string `json:"invocation"`
 	Marker     string `json:"marker"`
 	Restarts   uint32 `json:"restarts"`
-	// HadServer says that hasServer has been true since the cluster started the unit.
+	// HadServer says that hasServer has been true since the cluster started the unit, or that its init script has
+	// missed a server during the grace period.
 	HadServer bool `json:"had_server,omitempty"`
-	// Confirmed is the last invocation in which the unit's init script has said that its server is running, or "".
-	// Only the agent "script" asks for that.
-	Confirmed string `json:"confirmed,omitempty"`
 	// Transaction is the last package transaction during which the unit was stopped or restarted, or "".
 	Transaction string `json:"transaction,omitempty"`
 	// StartAt is when a unit that was stopped on request is due to be started. Otherwise it is zero.
@@ -208,7 +206,7 @@ func (s systemdAgent) noteWorking(ctx context.Context, c *agents.Call, group *Un
 		}
 		old := readRecord(c.Env.FS, u.Name)
 		r := unitRecord{Invocation: u.Invocation, Marker: u.Marker, Restarts: u.Restarts, Transaction: old.Transaction}
-		r.HadServer, r.Confirmed = old.HadServer || hasServer(u), old.Confirmed
+		r.HadServer = old.HadServer || hasServer(u)
 		if old.Marker != "" && old.Invocation != u.Invocation {
 			transaction, requested := reportNewRun(c, &old, u)
 			r.Transaction, restarted = transaction, restarted || requested

@@ -96,9 +96,6 @@ func (s scriptAgent) status(ctx context.Context, c *agents.Call) error {
 	if failure == nil {
 		return nil
 	}
-	// A restart that the first checkUnit has reported was over before the script ran, so it does not explain the
-	// failure. If it stayed in the report, rgmanager would count the outage as requested.
-	c.Report.Restarted = false
 	restarted, err := s.checkUnit(ctx, c)
 	switch {
 	case err != nil:
@@ -124,8 +121,12 @@ func (s scriptAgent) checkUnit(ctx context.Context, c *agents.Call) (restarted b
 		return false, nil
 	}
 	if units.firstFaulty() != nil {
+		c.Report.Down = true
 		return false, requestedStop(c, units)
 	}
 	restarted = s.systemd.noteWorking(ctx, c, units)
-	return restarted, checkConfirmedServers(ctx, c, units)
+	if !knowsStatus(c, &units.Unit) { // Nothing could tell the end of its server from that of a short job.
+		return restarted, nil
+	}
+	return restarted, checkServers(ctx, c, units)
 }

@@ -390,6 +390,7 @@ func (s systemdAgent) status(ctx context.Context, c *agents.Call) error {
 		}
 		return checkUnitsNotSuspended(ctx, c, g)
 	}
+	c.Report.Down = true
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
 	// A unit that could not be held has not failed when a shutdown stops it, so the check has no result. That does not

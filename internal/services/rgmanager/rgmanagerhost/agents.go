@@ -57,7 +57,8 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 	j.Adopting = a.Adopting
 	j.ToleratePauses(h.Conf())
 	h.announceRecovery(a, j)
-	subject, id := prober.ResourceOf(a.Call.Node), a.Call.Node.ID()
+	j.Grace = a.Call.Node.Grace()
+	subject := prober.ResourceOf(a.Call.Node)
 	// Tell the agent if the previous owner of the service is proven to be off.
 	if a.ProvenOffOwner != "" {
 		j.Environ = append(j.Environ, agents.OffVariable+"="+a.ProvenOffOwner)
@@ -69,6 +70,7 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 			Node: a.Call.Node, Action: "status", Instance: a.Call.Instance, Timeout: statusLimit, Enforced: true,
 		}
 		status = new(resourceexec.FromCall(check, resource.AgentDir))
+		status.Grace = j.Grace
 	}
 	return func(ended func(executor.AgentEnded)) (kill func()) {
 		ctx, cancel := context.WithCancel(h.runs.ctx)
@@ -92,17 +94,14 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 			if j.Action == "stop" || j.Action == resource.ActionDemote {
 				j.OnProgress = func() { h.d.Loop.Post(func() { h.Step(executor.StopProgressed{}) }) }
 			}
-			res, confirmed := h.runAgent(ctx, a.Service, j, status)
+			res := h.runAgent(ctx, a.Service, j, status)
 			h.d.Loop.Post(func() {
 				endBusy()
 				h.metrics.observeAgent(j.Type, j.Action, res)
 				h.explainAgent(a, j, res)
 				ended(executor.AgentEnded{Exit: res.Exit, Unknown: res.Unknown, Reason: res.Reason,
 					Report: res.Report})
-				h.watch.onAgentEnd(a.Service, id, j, res.Exit == 0)
-				if confirmed {
-					h.watch.onAgentEnd(a.Service, id, *status, true)
-				}
+				h.watch.onAgentEnd(a.Service, j, res.Exit == 0)
 			})
 		})
 		return cancel

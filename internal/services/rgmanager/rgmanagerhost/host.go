@@ -131,7 +131,7 @@ func (h *daemonHost) start(ctx context.Context) error {
 	h.runs.ctx, h.runs.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	h.d.OnStop(h.endAgents)
 	h.runs.runner = resourceexec.Runner{Env: h.d.Env, Dir: resource.AgentDir, Native: NativeAgents(h.runs.machine),
-		LookupTTL: agentLookupTTL, Log: h.logAgent, Debugging: h.d.Debugging}
+		LookupTTL: agentLookupTTL, Log: h.logAgent, Debugging: h.d.Debugging, Processes: h.processes}
 	h.checks = healthcheck.NewMonitor(checkWorld{h, prober.New(h.d.Env, h.runs.machine)})
 	var err error
 	if h.watch, err = newResourceWatch(h); err != nil {

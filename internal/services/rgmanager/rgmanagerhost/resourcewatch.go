@@ -59,11 +59,6 @@ type resourceWatch struct {
 	checkedAt map[string]time.Time
 	// delayed has the keys whose next check waits for minCheckInterval.
 	delayed map[string]bool
-	// unconfirmed has the keys of the scripts that were started and have not been checked since. The server of such a
-	// script may still be coming up.
-	unconfirmed map[string]bool
-	// deferred has those of them for which a check is wanted. It runs when a scan finds none of their processes.
-	deferred map[string]bool
 	// plannedScans has those of scanDelays whose timer runs.
 	plannedScans map[time.Duration]bool
 	// processes has the processes that are watched for each key.
@@ -88,9 +83,8 @@ func newResourceWatch(h *daemonHost) (*resourceWatch, error) {
 		return nil, err
 	}
 	x := &resourceWatch{host: h, watcher: w, services: map[string]map[string]*resource.Node{},
-		serviceOf: map[string]string{}, unconfirmed: map[string]bool{}, deferred: map[string]bool{},
-		checkedAt: map[string]time.Time{}, delayed: map[string]bool{}, plannedScans: map[time.Duration]bool{},
-		processes: map[string][]watch.Target{}}
+		serviceOf: map[string]string{}, checkedAt: map[string]time.Time{}, delayed: map[string]bool{},
+		plannedScans: map[time.Duration]bool{}, processes: map[string][]watch.Target{}}
 	go func() {
 		for {
 			select {
@@ -121,17 +115,9 @@ func (x *resourceWatch) onServiceChange(a executor.Changed) {
 	}
 }
 
-// onAgentEnd keeps track of the scripts that are unconfirmed. It also watches what was started in a service that keeps
-// running: a resource that a new configuration has, or that was repaired.
-func (x *resourceWatch) onAgentEnd(service, id string, j resourceexec.Job, succeeded bool) {
-	key := service + "\n" + id
-	switch {
-	case succeeded && needsConfirmation(j):
-		x.unconfirmed[key] = true
-	case j.Action == "status", j.Action == "monitor", j.Action == "stop":
-		delete(x.unconfirmed, key)
-		delete(x.deferred, key)
-	}
+// onAgentEnd watches what was started in a service that keeps running: a resource that a new configuration has, or
+// that was repaired.
+func (x *resourceWatch) onAgentEnd(service string, j resourceexec.Job, succeeded bool) {
 	if succeeded && slices.Contains(startsProcesses, j.Action) && len(x.services[service]) > 0 {
 		x.watchService(service)
 	}
@@ -206,16 +192,10 @@ func (x *resourceWatch) indexRoots() {
 	}
 }
 
-// check asks for a check of a resource, if it is still watched. For an unconfirmed script, it asks for a scan first:
-// the process that has ended may be a launcher, or the server of an earlier start.
+// check asks for a check of a resource, if it is still watched.
 func (x *resourceWatch) check(key string) {
 	service, id, _ := strings.Cut(key, "\n")
 	if x.serviceOf[key] != service {
-		return
-	}
-	if x.unconfirmed[key] {
-		x.deferred[key] = true
-		x.scan()
 		return
 	}
 	x.host.Step(executor.Check{Service: service, Resource: id})
@@ -276,10 +256,9 @@ func (x *resourceWatch) scan() {
 		return
 	}
 	x.scanning = true
-	// root is set if several nodes share one machine, as in tests. It selects this node's processes.
-	root, began := x.host.d.Env.Getenv(host.RootVariable), x.host.Now()
+	began := x.host.Now()
 	go func() {
-		all, err := watch.Processes("/proc", root)
+		all, err := x.host.processes()
 		x.host.d.Loop.Post(func() {
 			x.host.After(min(scanRest*x.host.Now().Sub(began), maxScanRest), x.endScanRest)
 			if err != nil {
@@ -289,6 +268,12 @@ func (x *resourceWatch) scan() {
 			x.watchProcesses(all)
 		})
 	}()
+}
+
+// processes returns those of this node's resources. Any goroutine may call it.
+func (h *daemonHost) processes() (map[string][]int, error) {
+	// The root is set if several nodes share one machine, as in tests.
+	return watch.Processes("/proc", h.d.Env.Getenv(host.RootVariable))
 }
 
 // endScanRest ends the rest after a scan, and begins the next scan if one was asked for meanwhile.
@@ -311,10 +296,7 @@ func (x *resourceWatch) watchProcesses(all map[string][]int) {
 			for _, pid := range all[n.ID()] {
 				t = append(t, watch.Target{Kind: watch.Process, PID: pid})
 			}
-			// A watch on a unit begins with a check. That would be too early for a script that only puts its server
-			// into the background.
-			unit := initsys.StartedUnit(x.host.d.Env.FS, n.Get("file"))
-			if unit != "" {
+			if unit := initsys.StartedUnit(x.host.d.Env.FS, n.Get("file")); unit != "" {
 				t = append(t, watch.Target{Kind: watch.Unit, Name: unit})
 			}
 			if len(t) > 0 && !slices.Equal(t, x.processes[key]) {
@@ -322,13 +304,6 @@ func (x *resourceWatch) watchProcesses(all map[string][]int) {
 				x.setTargets(key, t)
 				x.host.logResource(slog.LevelDebug, x.serviceOf[key], n.ID(),
 					fmt.Sprintf("watching the processes of %s: %v", n.ID(), all[n.ID()]))
-			}
-			// systemd knows when a unit has come up, so only a script without one needs more time.
-			mayBeStarting := unit == "" && len(all[n.ID()]) > 0
-			if x.deferred[key] && !mayBeStarting {
-				delete(x.unconfirmed, key)
-				delete(x.deferred, key)
-				x.host.d.Loop.Post(func() { x.check(key) })
 			}
 		}
 	}

@@ -16,8 +16,6 @@ import (
 	"github.com/haobox/haobox/internal/services/resourceexec"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/host"
-	"github.com/haobox/haobox/platform/watch"
 )
 
 // These times are our choice.
@@ -25,11 +23,8 @@ const (
 	// rollbackLimit is how long the recovery of a service waits for the rollback of the change that has broken it. A
 	// rollback takes less than a second, and about four more if another member has to step in.
 	rollbackLimit = 10 * time.Second
-	// statusLimit is how long after its start a changed script may still say that it is not running.
+	// statusLimit is how long one check that confirms the start of a script may take.
 	statusLimit = 3 * time.Second
-	// warmUpLimit takes its place while the script's processes are running. It is a script's usual check interval,
-	// which its server has on any other start.
-	warmUpLimit = 30 * time.Second
 	// rollbackPause and statusPause are the times between two polls during these waits.
 	rollbackPause = 50 * time.Millisecond
 	statusPause   = 250 * time.Millisecond
@@ -42,72 +37,62 @@ type unverifiedChange struct {
 }
 
 // runAgent runs a job. status is the check that confirms the start of a script, and is nil for all other jobs.
-// confirmed says that this check has run and succeeded.
 //
 // If the start of a service that a pending change alters has failed, the next stop of that service waits for the
 // rollback. Otherwise the service would try the same broken configuration on each node in turn, while its clients
 // wait.
 func (h *daemonHost) runAgent(
 	ctx context.Context, service string, j resourceexec.Job, status *resourceexec.Job,
-) (res resourceexec.Result, confirmed bool) {
+) resourceexec.Result {
 	version, failed := h.change.failed.Load(service)
 	if failed && j.Action == "stop" {
 		h.change.failed.Delete(service)
 		h.awaitRollback(ctx, service, version.(int))
 	}
-	res = h.runs.runner.Run(ctx, j)
+	res := h.runs.runner.Run(ctx, j)
 	switch {
 	case j.Action != "start", res.Unknown, res.Canceled:
-		return res, false
+		return res
 	case res.Exit == 0 && status == nil: // The agent has proved its start.
-		return res, false
+		return res
 	}
 	p, found := configapply.ReadPending(h.d.Env)
 	if !found || p.Origin.Forced { // A forced change is never rolled back.
-		return res, false
+		return res
 	}
 	// A Partial service already lacked some of its resources, so its failure is not blamed on the change.
 	alters := func(e configapply.Expectation) bool { return e.Service == service && e.Changed && !e.Partial }
 	if p.Version != h.d.Conf().Version || !slices.ContainsFunc(p.Services, alters) {
-		return res, false
+		return res
 	}
 	if res.Exit == 0 {
-		res, confirmed = h.confirmStart(ctx, res, *status)
+		res = h.confirmStart(ctx, res, *status)
 	}
 	if res.Exit != 0 {
 		h.change.failed.Store(service, p.Version)
 	}
-	return res, confirmed
+	return res
 }
 
-// confirmStart checks the status of a script whose start has succeeded. If the check still fails after statusLimit or
-// warmUpLimit, it returns the start as failed, and otherwise unchanged. Our own agents and those of OCF prove their
-// starts themselves.
+// confirmStart checks the status of a script whose start has succeeded, until its grace period is over. It returns the
+// start as failed if the check then fails, and otherwise unchanged. Our own agents and those of OCF prove their starts
+// themselves.
 func (h *daemonHost) confirmStart(
 	ctx context.Context, start resourceexec.Result, status resourceexec.Job,
-) (_ resourceexec.Result, confirmed bool) {
-	status.ExpectFailure = true // The first checks may fail, which needs no notice in the log.
-	for began := h.d.Env.Clock.Now(); ; {
+) resourceexec.Result {
+	status.ExpectFailure = true // The failure is reported as that of the start.
+	for range platform.Poll(ctx, h.d.Env.Clock, statusPause, platform.NoLimit) {
 		res := h.runs.runner.Run(ctx, status)
+		if res.Report.Starting {
+			continue
+		}
 		inconclusive := res.Unknown || res.Canceled || res.TimedOut
-		if res.Exit == 0 || inconclusive {
-			return start, !inconclusive
-		}
-		if err := h.d.Env.Clock.Sleep(ctx, statusPause); err != nil {
-			return start, false
-		}
-		waited := h.d.Env.Clock.Now().Sub(began)
-		if waited > warmUpLimit || waited > statusLimit && !h.mayHaveProcesses(status) {
+		if res.Exit != 0 && !inconclusive {
 			start.Exit, start.Reason = res.Exit, "it has started, but its status check fails: "+res.Reason
-			return start, false
 		}
+		break
 	}
-}
-
-// mayHaveProcesses reports whether the resource of a job has left processes running, or whether that is unknown.
-func (h *daemonHost) mayHaveProcesses(j resourceexec.Job) bool {
-	all, err := watch.Processes("/proc", h.d.Env.Getenv(host.RootVariable))
-	return err != nil || len(all[j.Type+":"+j.Name]) > 0
+	return start
 }
 
 // awaitRollback returns when this node uses a later version, when the change has ended, or after rollbackLimit.
