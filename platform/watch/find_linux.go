@@ -1,6 +1,7 @@
 package watch
 
 import (
+	"cmp"
 	"io"
 	"net/url"
 	"os"
@@ -26,9 +27,9 @@ const maxEnviron = 64 << 10
 const maxAncestors = 64
 
 // Processes returns the processes that resource agents have left running, by resource ("type:name"). It recognises
-// them by their control group (platform.Cmd.Group), or else by OCF_RESOURCE_INSTANCE in their environment, which some
-// servers such as nginx overwrite. proc is "/proc". root is the folder of a node that shares this machine with others
-// (HAOBOX_ROOT), or "".
+// them by their control group (platform.Cmd.Group, platform.Session), or else by OCF_RESOURCE_INSTANCE in their
+// environment, which some servers such as nginx overwrite. proc is "/proc". root is the folder of a node that shares
+// this machine with others (HAOBOX_ROOT), or "".
 //
 // It leaves out a process whose parent belongs to the same resource, so it returns servers and not their workers. It
 // also leaves out the descendants of this process, which are agents that are still running.
@@ -79,7 +80,7 @@ func Processes(proc, root string) (map[string][]int, error) {
 // process cannot be read.
 func instanceOf(proc, root string, pid int) string {
 	if text, err := os.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "cgroup")); err == nil {
-		group := groupInstance(string(text))
+		group := cmp.Or(groupInstance(string(text)), platform.SessionGroup(platform.Cgroup(string(text)), readText))
 		if group != "" {
 			nodeSuffix := platform.GroupName("", root) // A group is named after its resource, followed by this.
 			instance, mine := strings.CutSuffix(group, nodeSuffix)
@@ -119,4 +120,10 @@ func groupInstance(text string) (name string) {
 		name, _ = url.PathUnescape(escaped) // A malformed name yields "".
 	}
 	return name
+}
+
+// readText returns "" for a file that cannot be read.
+func readText(file string) string {
+	text, _ := os.ReadFile(file)
+	return string(text)
 }

@@ -256,6 +256,9 @@ func (c *Call) Stream(ctx context.Context, file, word string, env []string, line
 		why.consider(l)
 	}
 	w := &LineWriter{Line: func(l string) { note(l); line(l) }, Dropped: note}
+	if !c.IsStatusCheck() { // What a check starts is not a part of the resource.
+		env = append(slices.Clip(env), c.SessionLabel())
+	}
 	cmd := platform.Cmd{Path: path, Args: []string{file, word}, Env: env, Stdout: w, Stderr: w, Limit: LongLimit}
 	res, err := c.runWithLimit(ctx, cmd)
 	if n := w.Close(); n > 0 {

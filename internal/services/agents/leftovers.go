@@ -31,11 +31,11 @@ const (
 
 // OwnsProcess reports whether a process belongs to the resource, and whether that is certain. All agents use it to
 // decide what a stop may kill, because any user can forge a pid file or the name of a process. Only the control group
-// is certain, since a process cannot leave it (platform.Cmd.Group). Without one (cgroup v1, or a server that was
-// started by hand) the environment decides, although some servers overwrite theirs.
+// is certain: that of the resource (platform.Cmd.Group), or of a login session that it has opened. Without one (cgroup
+// v1, or a server that was started by hand) the environment decides, although some servers overwrite theirs.
 func (c *Call) OwnsProcess(pid int) (mine, sure bool) {
 	group := c.cgroupOf(ProcFile(pid, ""))
-	if name := CgroupResource(group); name != "" {
+	if name := c.resourceOf(group); name != "" {
 		return name == c.cgroupName(), true
 	}
 	// Processes that this action has started stay in the agent's group until the action ends.
@@ -153,9 +153,11 @@ func (c *Call) EndLeftovers(ctx context.Context, kill Kill, wait time.Duration) 
 	if len(left) == 0 {
 		return true
 	}
-	// Read the path of the resource's control group from any of its processes, while they still exist.
-	group := c.cgroupOf(ProcFile(left[0], ""))
-	defer c.removeCgroup(group)
+	// Read the path of the resource's control group from its processes, while they still exist.
+	inGroup := func(pid int) bool { return CgroupResource(c.cgroupOf(ProcFile(pid, ""))) != "" }
+	if i := slices.IndexFunc(left, inGroup); i >= 0 {
+		defer c.removeCgroup(c.cgroupOf(ProcFile(left[i], "")))
+	}
 	if c.Poll(ctx, PollInterval, wait, func() bool { return len(c.ResourceProcesses()) == 0 }) {
 		return true
 	}

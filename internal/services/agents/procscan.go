@@ -31,7 +31,7 @@ type scanRound struct {
 
 // processTable has the processes of a machine that may belong to a resource. It is shared, and must not be changed.
 type processTable struct {
-	// byCgroup are those in the control group of a resource, by its platform.GroupName.
+	// byCgroup are those in the control group of a resource or of its sessions, by its platform.GroupName.
 	byCgroup map[string][]int
 	// ungrouped are those without a control group of version 2.
 	ungrouped []int
@@ -90,7 +90,7 @@ func (c *Call) scanProcesses() *processTable {
 	p := &processTable{byCgroup: map[string][]int{}}
 	p.ungrouped = c.PIDs(func(pid int) bool {
 		group := c.cgroupOf(ProcFile(pid, ""))
-		if name := CgroupResource(group); name != "" {
+		if name := c.resourceOf(group); name != "" {
 			p.byCgroup[name] = append(p.byCgroup[name], pid)
 		}
 		return group == ""

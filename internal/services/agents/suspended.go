@@ -103,11 +103,16 @@ func (c *Call) Resume(kill Kill, pids ...int) {
 }
 
 // CgroupMembers lists the processes that rgmanager has started for the resource. They are in the resource's control
-// group, which is below that of this process. Unlike ResourceProcesses it needs no scan of /proc, so each check can
-// afford it. It is empty without version 2 of control groups.
-func (c *Call) CgroupMembers() (pids []int) {
-	_, text := c.readCgroup(c.cgroupOf("/proc/self/"),
-		platform.GroupPrefix+url.PathEscape(c.cgroupName())+"/cgroup.procs")
+// group, which is below that of this process, or in its login sessions. Unlike ResourceProcesses it needs no scan of
+// /proc, so each check can afford it. It is empty without version 2 of control groups.
+func (c *Call) CgroupMembers() []int {
+	own := c.processesIn(c.cgroupOf("/proc/self/"), platform.GroupPrefix+url.PathEscape(c.cgroupName()))
+	return append(own, c.SessionProcesses()...)
+}
+
+// processesIn lists the processes of a control group, or of the one below it that is named.
+func (c *Call) processesIn(group, below string) (pids []int) {
+	_, text := c.readCgroup(group, path.Join(below, "cgroup.procs"))
 	for word := range strings.FieldsSeq(text) {
 		pid, err := strconv.Atoi(word)
 		if err != nil || pid <= 1 { // 0 is a process of another PID namespace, and 1 is init.

@@ -599,6 +599,7 @@ func (r *Runner) runChild(ctx context.Context, j Job, cmd platform.Cmd, native b
 	if !j.isReadOnly() {
 		// Processes that the agent leaves running go into this control group, where they can be found later.
 		cmd.Group = platform.GroupName(j.Type+":"+j.Name, r.Env.Getenv("HAOBOX_ROOT"))
+		cmd.Env = append(slices.Clip(cmd.Env), platform.SessionLabel(cmd.Group))
 	}
 	// The limit and ctx are watched here, and not by Env.Runner, because a killed program does not exit while it is in
 	// an uninterruptible wait.

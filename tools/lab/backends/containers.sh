@@ -32,7 +32,7 @@ export LAB_BUILD=${LAB_BUILD:-$(readlink -f "$LAB_CACHE/builds/current")}
 export LAB_NET=${LAB_NET:-10.77.0}
 own_suite=$(. /etc/os-release && echo "${VERSION_CODENAME:-}")
 suite=${LAB_SUITE:-$own_suite}
-packages=systemd,systemd-sysv,dbus,mount,iproute2,iputils-ping,iputils-arping,procps,psmisc,kmod,curl,nftables,e2fsprogs,corosync,apache2${LAB_PACKAGES:+,$LAB_PACKAGES}
+packages=systemd,systemd-sysv,dbus,libpam-systemd,mount,iproute2,iputils-ping,iputils-arping,procps,psmisc,kmod,curl,nftables,e2fsprogs,corosync,apache2${LAB_PACKAGES:+,$LAB_PACKAGES}
 base=$LAB_CACHE/base-$(echo "2 $suite $packages" | cksum | cut -d ' ' -f 1) # 2: raise it when the root is made in another way
 LAB_PLAIN=${LAB_PLAIN:-all}
 . "$here/backends/hardened.sh"
@@ -442,7 +442,7 @@ install_base() {
 	rm -f "$new"/etc/systemd/system/multi-user.target.wants/{corosync,apache2,pacemaker}.service
 	for unit in getty.target console-getty.service systemd-networkd.service systemd-resolved.service systemd-timesyncd.service \
 		apt-daily.timer apt-daily-upgrade.timer fstrim.timer e2scrub_all.timer e2scrub_reap.service logrotate.timer man-db.timer \
-		dpkg-db-backup.timer networking.service cron.service remote-fs.target systemd-logind.service; do
+		dpkg-db-backup.timer networking.service cron.service remote-fs.target; do
 		ln -sfn /dev/null "$new/etc/systemd/system/$unit"
 	done
 	mv -T "$new" "$base"

@@ -49,6 +49,7 @@ func (s scriptAgent) group(ctx context.Context, c *agents.Call) *UnitGroup {
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
 	units, _ := UnitGroupOf(ctx, s.systemd.describeFor(c), unit)
+	units.addSessions(c)
 	return units
 }
 
@@ -64,6 +65,9 @@ func StartedUnit(files platform.FS, script string) string {
 }
 
 func (s scriptAgent) start(ctx context.Context, c *agents.Call) error {
+	if units := s.group(ctx, c); units != nil {
+		labelSessions(ctx, c, units)
+	}
 	if err := s.script.Start(ctx, c); err != nil {
 		return err
 	}

@@ -124,7 +124,9 @@ func (s systemdAgent) group(ctx context.Context, c *agents.Call) (*UnitGroup, er
 	}
 	ctx, cancel := platform.WithLimit(ctx, agents.UnitQueryLimit)
 	defer cancel()
-	return UnitGroupOf(ctx, s.describeFor(c), unit)
+	g, err := UnitGroupOf(ctx, s.describeFor(c), unit)
+	g.addSessions(c)
+	return g, err
 }
 
 // describeFor returns how an action asks about units. All but a routine check need their present dependencies: a stop
@@ -187,6 +189,7 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
+	labelSessions(ctx, c, g)
 	c.Infof("Starting %s", unit)
 	limit, _ := unitLimit(c, "start_timeout")
 	watch := platform.StartStopwatch(c.Env.Clock, limit)

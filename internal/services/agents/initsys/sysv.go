@@ -15,7 +15,9 @@ import (
 // script. It stays "active (exited)" when its server dies, just like the unit of a script that never had a server.
 
 // hasServer reports whether a unit comes from an init script, and has processes.
-func hasServer(u *platform.Unit) bool { return ScriptUnit(u.Source) != "" && u.Sub == "running" }
+func hasServer(u *platform.Unit) bool {
+	return ScriptUnit(u.Source) != "" && (u.Sub == "running" || len(u.Processes) > 0)
+}
 
 // knowsStatus reports whether the init script of a unit may have the action "status". The exit status cannot tell,
 // because that of a usage message is often the one for "not running".
@@ -59,12 +61,12 @@ func checkReady(ctx context.Context, c *agents.Call, f *UnitGroup) error {
 }
 
 // checkServers fails if the unit of an init script has lost all its processes, and the script agrees that its server
-// is gone. The script has to be asked, because the server may only have left the unit, as it does through su(1). f is
+// is gone. The script has to be asked, because the server may only have left the unit, as for a container. f is
 // the unit of the resource, with the units that are part of it. In the grace period, it also fails until the server is
 // ready.
 func checkServers(ctx context.Context, c *agents.Call, f *UnitGroup) error {
 	for _, u := range f.needed() {
-		activeWithoutProcesses := u.Sub == "exited" && isSteady(u)
+		activeWithoutProcesses := u.Sub == "exited" && isSteady(u) && len(u.Processes) == 0
 		if !activeWithoutProcesses {
 			continue
 		}

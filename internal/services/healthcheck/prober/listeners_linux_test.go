@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"reflect"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -95,6 +96,8 @@ func TestIdentity_Mark(t *testing.T) {
 	process := func(cgroup, uid string) identity {
 		files := map[string]string{
 			"cgroup": cgroup + "\n", "status": "\nUid:\t" + uid, "environ": agents.InstanceVariable + "script:env",
+			platform.SessionsDir + "/c1": "UID=7\nSCOPE=session-c1.scope\nSERVICE=su-l\n" +
+				strings.TrimPrefix(platform.SessionLabel("script:su"), "XDG_SESSION_"),
 		}
 		return func(file string) string { return files[file] }
 	}
@@ -106,6 +109,7 @@ func TestIdentity_Mark(t *testing.T) {
 		{daemon, "0::/system.slice/system-db.slice/db@a.service/payload", "7", mark{unit: "db@a.service"}},
 		{legacy, legacy, "7", mark{group: "script:env"}},
 		{"0::/", "0::/", "0", mark{group: "script:env"}},
+		{daemon, "0::/user.slice/user-7.slice/session-c1.scope", "7", mark{group: "script:su"}},
 		// What another user can forge does not count.
 		{"0::/", "0::/", "7", mark{}},
 		{daemon, user + webName, "7", mark{unit: "user@7.service"}},

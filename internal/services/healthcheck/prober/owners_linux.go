@@ -201,7 +201,8 @@ func (o *owners) search(ctx context.Context, sockets []socket, candidates map[ma
 	return cmp.Or(proc.shortage, ctx.Err())
 }
 
-// identity is a process, in the form of a function that returns the text of a file in its /proc/PID.
+// identity is a process, in the form of a function that returns the text of a file. A relative name is in its
+// /proc/PID.
 type identity func(file string) string
 
 // cgroup returns the control group in version 2, or else in systemd's hierarchy of version 1.
@@ -232,6 +233,9 @@ func unitOf(cgroup string) string {
 func (p identity) mark(self identity) mark {
 	cgroup := p.cgroup()
 	if name := agents.CgroupResource(cgroup); name != "" {
+		return mark{group: name}
+	}
+	if name := platform.SessionGroup(cgroup, p); name != "" {
 		return mark{group: name}
 	}
 	unit := unitOf(cgroup)
@@ -267,7 +271,10 @@ func (r *procReader) note(err error) {
 }
 
 func (r *procReader) text(pid, file string) string {
-	text, err := os.ReadFile("/proc/" + pid + "/" + file)
+	if !strings.HasPrefix(file, "/") {
+		file = "/proc/" + pid + "/" + file
+	}
+	text, err := os.ReadFile(file)
 	r.note(err)
 	return string(text)
 }
