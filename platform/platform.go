@@ -74,6 +74,9 @@ type Cmd struct {
 	Env []string
 	// Dir is the working directory; "" means this process's own.
 	Dir string
+	// User has the IDs with which it runs, which only root may choose; nil means this process's own. Unlike
+	// runuser(1), this involves no PAM, and so no login session that would take it out of its control group.
+	User *Rights
 	// Stdin is copied to the program; nil means /dev/null.
 	Stdin io.Reader
 	// Stdout and Stderr receive its output; nil means it is thrown away.

@@ -69,13 +69,27 @@ func startCommand(c *exec.Cmd, unprotected bool) (*launch, error) {
 	}
 	c.Env = append(c.Env[:len(c.Env):len(c.Env)], launcher.Variable+"="+c.Path, launcher.DirVariable+"="+c.Dir,
 		launcher.ReportVariable+"="+strconv.Itoa(firstExtraFile+len(c.ExtraFiles)),
-		launcher.UnprotectVariable+"="+unprotect)
+		launcher.UnprotectVariable+"="+unprotect, launcher.UserVariable+"="+takeUser(c))
 	c.Path, c.Dir, c.ExtraFiles = "/proc/self/exe", "", append(c.ExtraFiles, w)
 	if err := c.Start(); err != nil {
 		r.Close()
 		return nil, err
 	}
 	return l, nil
+}
+
+// takeUser returns the launcher.UserVariable for the credential of c, and removes that. The launcher must begin as
+// root, because the user may not be allowed to run this binary.
+func takeUser(c *exec.Cmd) (ids string) {
+	if c.SysProcAttr == nil || c.SysProcAttr.Credential == nil {
+		return ""
+	}
+	user := c.SysProcAttr.Credential
+	c.SysProcAttr.Credential = nil
+	for _, id := range append([]uint32{user.Uid, user.Gid}, user.Groups...) {
+		ids += strconv.FormatUint(uint64(id), 10) + ","
+	}
+	return ids
 }
 
 // failure says why the program could not be loaded. It returns nil if that has worked, or is still going on after

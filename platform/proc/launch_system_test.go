@@ -57,3 +57,21 @@ func TestLauncher_Nice(t *testing.T) {
 		}
 	}
 }
+
+// TestRun_AsUser: a program has the IDs of its user and none of root's, with and without a launcher.
+func TestRun_AsUser(t *testing.T) {
+	cmd := platform.Cmd{Path: "grep", Args: []string{"grep", "-E", "^(Uid|Gid|Groups|CapPrm):", "/proc/self/status"},
+		User: &platform.Rights{UID: 65534, GID: 107, Groups: []int{107, 4000000000}}}
+	const want = "Uid: 65534 65534 65534 65534 Gid: 107 107 107 107 Groups: 107 4000000000 CapPrm: 0000000000000000"
+	for _, launched := range []bool{false, true} {
+		if launched {
+			asDaemon(t, Launching{})
+		}
+		var out strings.Builder
+		cmd.Stdout = &out
+		_, err := Runner{}.Run(t.Context(), cmd)
+		if got := strings.Join(strings.Fields(out.String()), " "); err != nil || got != want {
+			t.Errorf("with a launcher %v: %q, %v", launched, got, err)
+		}
+	}
+}

@@ -105,6 +105,9 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	}
 	c.Stdin, c.Stdout, c.Stderr = cmd.Stdin, cmd.Stdout, cmd.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	if u := cmd.User; u != nil {
+		c.SysProcAttr.Credential = credential(u)
+	}
 	if cmd.Private {
 		if err := private(c.SysProcAttr); err != nil {
 			return err
@@ -130,6 +133,15 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	}
 	p.started = time.Now()
 	return nil
+}
+
+// credential converts IDs, which the kernel keeps in 32 bits.
+func credential(u *platform.Rights) *syscall.Credential {
+	c := &syscall.Credential{Uid: uint32(u.UID), Gid: uint32(u.GID)}
+	for _, id := range u.Groups {
+		c.Groups = append(c.Groups, uint32(id))
+	}
+	return c
 }
 
 // process is a program that Runner has started.

@@ -1,7 +1,10 @@
 package agents
 
 import (
+	"cmp"
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/nss"
@@ -33,4 +36,13 @@ func (c *Call) User(ctx context.Context, name string) (nss.User, error) {
 // RightsOf returns the IDs with which a user's server runs.
 func (c *Call) RightsOf(ctx context.Context, u nss.User) (platform.Rights, error) {
 	return nss.Rights(ctx, c.Env, u, c.accountKeep())
+}
+
+// ForUser returns a command that runs as a user, with the variables that a login would set.
+func ForUser(cmd platform.Cmd, u nss.User, rights platform.Rights) platform.Cmd {
+	isHome := func(v string) bool { return strings.HasPrefix(v, "HOME=") }
+	cmd.Env = append(slices.DeleteFunc(slices.Clone(cmd.Env), isHome),
+		"HOME="+cmp.Or(u.Home, "/"), "USER="+u.Name, "LOGNAME="+u.Name)
+	cmd.User = &rights
+	return cmd
 }

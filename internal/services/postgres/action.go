@@ -30,8 +30,7 @@ type action struct {
 // serverUser is what the name service has said about the user of the server.
 type serverUser struct {
 	platform.Rights
-	// inDirectory says that the user comes from a directory service such as LDAP.
-	inDirectory bool
+	account nss.User
 	// err is why the rest is not known.
 	err error
 }
@@ -92,7 +91,7 @@ func findUser(ctx context.Context, m agents.Machine, c *agents.Call) serverUser 
 			c.Param("user"), c.Instance())}
 	}
 	rights, err := c.RightsOf(ctx, u)
-	return serverUser{Rights: rights, inDirectory: u.InDirectory, err: err}
+	return serverUser{Rights: rights, account: u, err: err}
 }
 
 // owner returns the ids of the server's user.
@@ -109,7 +108,7 @@ func (a *action) asOwner(f func() error) error {
 // directoryIsDown reports whether the server's user comes from a directory that does not answer. The server then hangs
 // in our logins, because peer authentication asks for the user's name. Clients with a password do not notice.
 func (a *action) directoryIsDown(ctx context.Context) bool {
-	if !a.user.inDirectory {
+	if !a.user.account.InDirectory {
 		return false
 	}
 	_, err := nss.FindUser(ctx, a.call.Env, a.call.Param("user"), nss.Keep{Answer: loginLimit, Absence: loginLimit})
@@ -163,12 +162,20 @@ func (a *action) appliedFile() string { return a.run + "/taken" }
 // shell returns the command that runs an administrator's shell line, such as restore_command, in dir as the server's
 // user. The line may have a password, so it goes into the environment and not into the arguments. It writes data, so
 // it has the umask that the server gives such commands.
-func (a *action) shell(line, dir string, limit time.Duration) platform.Cmd {
+func (a *action) shell(line, dir string, limit time.Duration) (platform.Cmd, error) {
 	cmd := a.call.Command("/bin/sh")
 	cmd.Args = []string{"sh", "-c", `umask 077; cd "$1" && eval "$HAOBOX_COMMAND"`, "sh", a.call.Env.FS.Path(dir)}
 	cmd.Env, cmd.Limit = append(cmd.Env, "HAOBOX_COMMAND="+line), limit
-	if a.m.IsRoot {
-		cmd.Path, cmd.Args = "runuser", append([]string{"runuser", "-u", a.call.Param("user"), "--"}, cmd.Args...)
+	return a.forOwner(cmd)
+}
+
+// forOwner returns a command that runs as the server's user. A process that is not root is that user.
+func (a *action) forOwner(cmd platform.Cmd) (platform.Cmd, error) {
+	if !a.m.IsRoot {
+		return cmd, nil
 	}
-	return cmd
+	if a.user.err != nil {
+		return platform.Cmd{}, a.user.err
+	}
+	return agents.ForUser(cmd, a.user.account, a.user.Rights), nil
 }

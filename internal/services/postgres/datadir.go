@@ -84,12 +84,12 @@ func (d dataDir) version() string {
 // the resource, so that a stop finds it even after a crash of rgmanager.
 func (d dataDir) command(version, program string, args ...string) (platform.Cmd, error) {
 	dir, err := d.programFolder(version, program)
+	if err != nil {
+		return platform.Cmd{}, err
+	}
 	cmd := d.call.Command(dir+"/"+program, args...)
 	cmd.Env = append(cmd.Env, "PGPASSFILE="+d.call.Env.FS.Path(d.passFile()))
-	if d.m.IsRoot {
-		cmd.Path, cmd.Args = "runuser", append([]string{"runuser", "-u", d.call.Param("user"), "--"}, cmd.Args...)
-	}
-	return cmd, err
+	return d.forOwner(cmd)
 }
 
 // programFolder returns the folder from which a program is run for data of a version. psql and pg_basebackup also work

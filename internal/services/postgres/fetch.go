@@ -65,7 +65,11 @@ func (wd walDir) fetchWith(ctx context.Context, command, name string, use func(s
 	// %r stands for the oldest file that is still needed. With zeros, a command that cleans up removes nothing.
 	escapes := strings.NewReplacer(
 		"%%", "%", "%f", name, "%p", temporary, "%r", strings.Repeat("0", walNameLength))
-	o, err := wd.call.Run(ctx, wd.shell(escapes.Replace(command), wd.data, fetchLimit))
+	cmd, err := wd.shell(escapes.Replace(command), wd.data, fetchLimit)
+	if err != nil {
+		return false, err
+	}
+	o, err := wd.call.Run(ctx, cmd)
 	const lastOwnStatus = 125 // above it, the shell could not run the command, or a signal has ended it
 	switch {
 	case err != nil:

@@ -64,7 +64,10 @@ func newRecovery(owner session, dir string, live *action) *recovery {
 // placeholders, each followed by its value.
 func (r *recovery) restore(ctx context.Context, command string, replace ...string) error {
 	replace = append(replace, "%%", "%", "%p", shell.Quote(r.call.Env.FS.Path(r.data)))
-	cmd := r.shell(strings.NewReplacer(replace...).Replace(command), "/", copyLimit)
+	cmd, err := r.shell(strings.NewReplacer(replace...).Replace(command), "/", copyLimit)
+	if err != nil {
+		return err
+	}
 	o, err := r.call.Run(ctx, r.call.InGroup(cmd))
 	if err == nil && !o.OK() {
 		why := o.Summary()

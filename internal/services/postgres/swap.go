@@ -326,10 +326,10 @@ func (sw dataSwap) copyEntries(ctx context.Context, from, to string, names ...st
 		cp = append(cp, sw.call.Env.FS.Path(from+"/"+name))
 	}
 	for _, args := range [][]string{cp, {"sync", "-f", sw.call.Env.FS.Path(to)}} {
-		if sw.m.IsRoot {
-			args = append([]string{"runuser", "-u", sw.call.Param("user"), "--"}, args...)
+		cmd, err := sw.forOwner(sw.call.Command(args[0]))
+		if err != nil {
+			return err
 		}
-		cmd := sw.call.Command(args[0])
 		cmd.Args, cmd.Limit = args, copyLimit
 		o, err := sw.call.Run(ctx, cmd)
 		if err == nil && !o.OK() {

@@ -177,7 +177,11 @@ func (u *Upgrade) Discard(ctx context.Context, say func(line string)) error {
 
 // runTool runs a program in a folder, as the server's user, who controls the files that it reads.
 func (u *Upgrade) runTool(ctx context.Context, say func(string), dir string, args ...string) (err error) {
-	cmd := u.next.call.InGroup(u.next.shell("exec "+shell.Join(args), dir, copyLimit))
+	cmd, err := u.next.shell("exec "+shell.Join(args), dir, copyLimit)
+	if err != nil {
+		return err
+	}
+	cmd = u.next.call.InGroup(cmd)
 	if cmd.Path, err = u.next.call.Find(cmd.Path); err != nil {
 		return err
 	}

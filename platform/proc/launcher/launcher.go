@@ -20,6 +20,9 @@ const (
 	ReportVariable = "HAOBOX_LAUNCH_REPORT"
 	// UnprotectVariable is set if the program is to lose the protection from the OOM killer.
 	UnprotectVariable = "HAOBOX_LAUNCH_UNPROTECTED"
+	// UserVariable has the user, the group and the supplementary groups of the program, each number followed by a
+	// comma. If it is empty, the program keeps those of the launcher.
+	UserVariable = "HAOBOX_LAUNCH_USER"
 )
 
 // Executing is the byte that a launcher reports when it is about to execute the program. No error has that number.

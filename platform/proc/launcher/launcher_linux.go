@@ -57,6 +57,12 @@ func launch(path string, report int) error {
 	if priority, _ := syscall.Getpriority(syscall.PRIO_PROCESS, 0); priority > ordinaryPriority {
 		_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, 0) // Anybody may lower a priority.
 	}
+	if user := take(UserVariable); user != "" {
+		err = become(user)
+	}
+	if err != nil {
+		return err
+	}
 	_, _ = syscall.Write(report, []byte{Executing}) // The program runs even if the daemon has ended.
 	err = syscall.Exec(path, args, syscall.Environ())
 	//nolint:errorlint // as above
@@ -65,6 +71,32 @@ func launch(path string, report int) error {
 	}
 	// Like execvp(3), run a script without a "#!" line with the shell.
 	return syscall.Exec(Shell, append([]string{Shell, path}, args[1:]...), syscall.Environ())
+}
+
+// become gives this process the IDs of UserVariable for good.
+func become(user string) error {
+	var ids []int
+	id := 0
+	for _, c := range user {
+		switch {
+		case c == ',':
+			ids, id = append(ids, id), 0
+		case c >= '0' && c <= '9':
+			id = 10*id + int(c-'0')
+		default:
+			return syscall.EINVAL
+		}
+	}
+	if len(ids) < 2 {
+		return syscall.EINVAL
+	}
+	if err := syscall.Setgroups(ids[2:]); err != nil {
+		return err
+	}
+	if err := syscall.Setgid(ids[1]); err != nil {
+		return err
+	}
+	return syscall.Setuid(ids[0])
 }
 
 // unprotect takes away this process's adjustment for the OOM killer, proc(5). Errors are ignored: raising the

@@ -227,13 +227,19 @@ func (p postgres) start(ctx context.Context, c *agents.Call) error {
 	if err := agents.AsServerUser(c, func() error { return p.removeStaleLocks(c, layout.data) }); err != nil {
 		return err
 	}
-	// runuser starts the program itself; su would put a shell in between.
-	args := append([]string{"runuser", "-u", user, "--", set.program, "-c", "config_file=" + c.Env.FS.Path(generated)},
-		set.options...)
-	_, exited, log, err := agents.StartInBackground(ctx, c, platform.Cmd{
-		Path: "runuser", Args: args, Dir: c.Env.FS.Path("/"),
-		Env: append(agents.BaseEnviron(), "PGSYSCONFDIR=/etc/postgresql-common"),
-	})
+	account, err := c.User(ctx, user)
+	if err != nil {
+		return err
+	}
+	rights, err := c.RightsOf(ctx, account)
+	if err != nil {
+		return err
+	}
+	_, exited, log, err := agents.StartInBackground(ctx, c, agents.ForUser(platform.Cmd{
+		Path: set.program, Dir: c.Env.FS.Path("/"),
+		Args: append([]string{set.program, "-c", "config_file=" + c.Env.FS.Path(generated)}, set.options...),
+		Env:  append(agents.BaseEnviron(), "PGSYSCONFDIR=/etc/postgresql-common"),
+	}, account, rights))
 	if err == nil {
 		err = s.awaitReady(ctx, c, set.startup, exited)
 	}
