@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/fencing/fenceexec"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // exitManualWork is the status of "migrate" when something is left for the administrator to fix.
@@ -80,7 +81,8 @@ func (fc fileCommands) runMigrate(c *cli.Context) error {
 		return err
 	}
 	if to != "" {
-		fmt.Fprintf(fc.env.Stderr, "the corrected file is %s; review it with \"haobox config explain %s\"\n", to, to)
+		fmt.Fprintf(fc.env.Stderr, "the corrected file is %s; review it with \"haobox config explain %s\"\n",
+			to, shell.Word(to))
 	}
 	if !report.Done() {
 		return exit.With(exitManualWork)

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -149,7 +150,8 @@ func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) erro
 				text = "Warning: " + r.Name + " is started, but " + r.Unhealthy
 			}
 		case "disabled":
-			text = fmt.Sprintf(`%s is stopped, and stays stopped until "haobox service start %[1]s"`, r.Name)
+			text = fmt.Sprintf(`%s is stopped, and stays stopped until "haobox service start %s"`,
+				r.Name, shell.Word(r.Name))
 		}
 		switch {
 		case c.Bool("dry-run") && r.Changed: // Only add, set and remove get here, and they always set r.Change.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // sharedFlags returns more, and the options of all commands that change the shared configuration of a database. That
@@ -101,7 +102,7 @@ func (pc postgresCommands) printShared(c *cli.Context, r service.SharedResult) e
 			state = "will apply it when its server starts"
 		} else if instance.Pending != "" {
 			state = instance.Pending
-			advice = fmt.Sprintf("Run \"haobox service restart %s\" at a convenient time.\n", r.Name)
+			advice = fmt.Sprintf("Run \"haobox service restart %s\" at a convenient time.\n", shell.Word(r.Name))
 		}
 		text += fmt.Sprintf("%s@%s %s.\n", r.Name, instance.Node, state)
 	}

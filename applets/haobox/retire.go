@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/node/lifecycle"
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // retireCommands has the actions of those commands. nodes.go declares "node remove" and "node replace".
@@ -48,7 +49,7 @@ func (rc retireCommands) printRetirement(c *cli.Context, r lifecycle.Retirement,
 	}
 	if r.Backup != "" {
 		lines = append(lines, fmt.Sprintf(`To bring it back, run "haobox cluster restore %s". `+
-			"That file contains its secrets.", r.Backup))
+			"That file contains its secrets.", shell.Word(r.Backup)))
 	}
 	if r.Join != "" {
 		lines = append(lines, "On the new machine, run:", r.Join)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // PortAccess says which clients a node's firewall lets through to a port.
@@ -80,7 +82,7 @@ func (p FirewallPort) Remedy() string {
 		return fmt.Sprintf(`"firewall-cmd --zone=%s --list-all" shows the rule that overrides open_ports`, p.Zone)
 	}
 	return fmt.Sprintf(`"haobox service set %s --open-port %d" opens it on all nodes`,
-		strings.TrimPrefix(p.Service, "service:"), p.Port)
+		shell.Word(strings.TrimPrefix(p.Service, "service:")), p.Port)
 }
 
 // Shortfall describes the blocked port as a reason why the node is not ready for the service.

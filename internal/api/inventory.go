@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // VerdictInventory marks a Finding that has nothing but an Inventory. It exists only between the nodes of a preflight.
@@ -63,5 +64,5 @@ type InventoryItem struct {
 func DescribeDifferences(service string, differences []string) (text, remedy string) {
 	name := strings.TrimPrefix(service, "service:")
 	return name + " is not the same on all nodes: " + phrase.Clauses(differences),
-		`make the nodes match, or run "haobox service set ` + name + ` --accept-differences"`
+		`make the nodes match, or run "haobox service set ` + shell.Word(name) + ` --accept-differences"`
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // Service is the status of a service or virtual machine. It is the only such struct: other forms,
@@ -106,7 +107,7 @@ func (g *Service) FailedOn(node cluster.NodeID) bool {
 func DescribeSuspects(service string, nodes ...string) (text, remedy string) {
 	return service + " has failed on " + strings.Join(nodes, " and ") + ", so it cannot fail over there",
 		fmt.Sprintf(`"haobox why %s" shows the error; once that is fixed, prove it with `+
-			`"haobox service move %[1]s %s"`, service, nodes[0])
+			`"haobox service move %[1]s %s"`, shell.Word(service), nodes[0])
 }
 
 // FailureMemory is how long a service must be without a failure for its count to begin again. The value is our choice.

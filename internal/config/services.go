@@ -123,10 +123,13 @@ func (v *validator) faulty() (out []fault) {
 }
 
 // FullName turns "web" into "service:web", or into "vm:web" if only a virtual machine has that name. has reports
-// whether a full name exists. A name that is empty or already has a type is returned as it is.
+// whether a full name exists. A name that is empty or already has a type is returned as it is. A colon ends a type,
+// unless it is part of the name of a service.
 func FullName(name string, has func(fullName string) bool) string {
 	switch {
-	case name == "" || strings.Contains(name, ":"):
+	case name == "", strings.HasPrefix(name, "service:"), strings.HasPrefix(name, "vm:"):
+		return name
+	case strings.Contains(name, ":") && (has(name) || !has("service:"+name) && !has("vm:"+name)):
 		return name
 	case !has("service:"+name) && has("vm:"+name):
 		return "vm:" + name

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -104,6 +105,20 @@ func TestStops(t *testing.T) {
 		}
 		if r := Validate(doc, Options{}); r.FirstFatal() == nil || strings.Contains(r.FirstFatal().Path, "/rm") {
 			t.Errorf("%s: %v", name, r.FirstFatal())
+		}
+	}
+}
+
+func TestFullName(t *testing.T) {
+	t.Parallel()
+	all := []string{"service:web", "vm:guest", "service:a:b", "vm:c:d", "service:vm:gone", "own:x", "service:own:x"}
+	for name, want := range map[string]string{
+		"web": "service:web", "guest": "vm:guest", "new": "service:new", "": "",
+		"a:b": "service:a:b", "c:d": "vm:c:d", "service:a:b": "service:a:b",
+		"e:f": "e:f", "own:x": "own:x", "vm:gone": "vm:gone", // Whoever may act on vm:gone gets no other service.
+	} {
+		if got := FullName(name, func(id string) bool { return slices.Contains(all, id) }); got != want {
+			t.Errorf("%q becomes %q, want %q", name, got, want)
 		}
 	}
 }

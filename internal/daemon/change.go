@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -144,9 +145,9 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 		case !st.MaintenanceUntil.IsZero():
 			service.Hold = `the cluster is in maintenance mode; run "haobox cluster maintenance off" first`
 		case s.Flags&api.FlagFrozen != 0, s.Wait.For == api.WaitForThaw:
-			service.Hold = fmt.Sprintf(`it is frozen; run "haobox service thaw %s" first`, name)
+			service.Hold = fmt.Sprintf(`it is frozen; run "haobox service thaw %s" first`, shell.Word(name))
 		case s.StopFailed():
-			service.Hold = fmt.Sprintf(`it failed to stop; run "haobox service stop %s" first`, name)
+			service.Hold = fmt.Sprintf(`it failed to stop; run "haobox service stop %s" first`, shell.Word(name))
 		case st.Locked:
 			service.Hold = `services are locked; run "clusvcadm -u" first`
 		case slices.Contains(unseen, s.Wait.For):

@@ -27,8 +27,8 @@ import (
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// shell runs a script with the arguments that fence agents get.
-func shell(script string) platform.Cmd {
+// shellCommand runs a script with the arguments that fence agents get.
+func shellCommand(script string) platform.Cmd {
 	return platform.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdin: strings.NewReader("passwd=x\n"),
 		Limit: time.Minute, Contained: true,
@@ -73,7 +73,7 @@ func TestRunner(t *testing.T) {
 		warnings = append(warnings, f)
 	}}
 
-	if res, err := r.Run(t.Context(), shell("exit 3")); err != nil || res.ExitCode != 3 || !res.Confined ||
+	if res, err := r.Run(t.Context(), shellCommand("exit 3")); err != nil || res.ExitCode != 3 || !res.Confined ||
 		len(warnings) != 1 {
 		t.Errorf("without a helper: %+v, %v, warnings %q", res, err, warnings)
 	}
@@ -86,17 +86,17 @@ func TestRunner(t *testing.T) {
 		output string
 		err    error
 	}{
-		{name: "input, environment and both outputs", cmd: shell(`cat; echo "$MINE" >&2; exit 2`),
+		{name: "input, environment and both outputs", cmd: shellCommand(`cat; echo "$MINE" >&2; exit 2`),
 			want: platform.Result{ExitCode: 2}, output: "passwd=x\n1\n"},
-		{name: "a signal", cmd: shell("kill -9 $$"), want: platform.Result{ExitCode: -1, Signal: 9}},
+		{name: "a signal", cmd: shellCommand("kill -9 $$"), want: platform.Result{ExitCode: -1, Signal: 9}},
 		{name: "no such program", cmd: platform.Cmd{Path: "/none"}, want: platform.Result{ExitCode: -1},
 			err: fs.ErrNotExist},
 		{name: "a limit", cmd: func() platform.Cmd {
-			c := shell("exec sleep 1000")
+			c := shellCommand("exec sleep 1000")
 			c.Limit = 100 * time.Millisecond
 			return c
 		}(), want: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true}},
-		{name: "much output", cmd: shell(`head -c 5000000 /dev/zero | tr '\0' x; echo end`), output: "xend\n"},
+		{name: "much output", cmd: shellCommand(`head -c 5000000 /dev/zero | tr '\0' x; echo end`), output: "xend\n"},
 	} {
 		var out strings.Builder
 		tc.cmd.Stdout = &out
@@ -138,7 +138,7 @@ func TestRunner_Releases(t *testing.T) {
 		}
 	})
 	var out strings.Builder
-	cmd := shell("cat")
+	cmd := shellCommand("cat")
 	cmd.Stdout = &out
 	r := &unconfinedRunner{Runner: proc.Runner{}, env: old.Env, warnf: t.Logf}
 	if res, err := r.Run(t.Context(), cmd); err != nil || !res.OK() || !res.Confined || out.String() != "passwd=x\n" {
@@ -160,7 +160,7 @@ func TestRunner_DaemonGone(t *testing.T) {
 	ended := make(chan platform.Result, 1)
 	r := &unconfinedRunner{Runner: proc.Runner{}, env: env.Env, warnf: t.Logf}
 	go func() {
-		res, _ := r.Run(daemonCtx, shell("exec sleep 1000 >"+fifo))
+		res, _ := r.Run(daemonCtx, shellCommand("exec sleep 1000 >"+fifo))
 		ended <- res
 	}()
 	alive, err := os.Open(fifo) // when the program has opened it

@@ -510,7 +510,7 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 			fault = "this names a fence agent: ask config.FenceAgentNamed, or the agent's driver"
 		}
 		fault = cmp.Or(fault, proseFault(name, n), reservedCall(name, n), environmentFault(name, n),
-			realNodeFault(name, n), effectAfterError(n))
+			realNodeFault(name, n), effectAfterError(n), unquotedName(name, n))
 		if fault != "" {
 			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))
 		}

@@ -16,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // Liveness is how much a Sign shows.
@@ -150,7 +151,7 @@ func (f Facts) fencingIsStuck(node string) bool {
 // confirmOff returns the advice for a cluster that waits for a victim to be fenced. f.Status must not be nil.
 func (f Facts) confirmOff(node string) string {
 	if !f.Status.Quorate || !f.fencingIsStuck(node) {
-		return `"haobox why ` + node + `" shows how its fencing is going`
+		return `"haobox why ` + shell.Word(node) + `" shows how its fencing is going`
 	}
 	return f.Signs.advise(`if it is off, confirm that with "haobox fence confirm `+node+`"`, node)
 }

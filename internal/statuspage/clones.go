@@ -16,6 +16,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // The kinds of problems with replicated data.
@@ -304,7 +305,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	if node := g.Replication.AwaitsFencing; node != "" && row.Failover != nil {
 		j.addProblem(api.LevelBad, resource.ProblemCommitsWait, row.Name,
 			"the commits of "+row.Name+" wait until its synchronous standby "+node+" is fenced",
-			`"haobox why `+node+`" shows the progress`)
+			`"haobox why `+shell.Word(node)+`" shows the progress`)
 		row.Level = api.LevelBad
 	}
 	lacksStandby := g.Replication.Synchronous && g.Replication.SyncStandby == ""
@@ -315,7 +316,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 		Text: row.Name + " has no synchronous standby: a failover is not possible now"}
 	for _, name := range g.Replication.Instances {
 		problem.Remedy = "bring another instance of " + shortName(name) + " back; " +
-			`"haobox service show ` + shortName(name) + `" shows what each one is waiting for`
+			`"haobox service show ` + shell.Word(shortName(name)) + `" shows what each one is waiting for`
 		for _, other := range j.f.Status.Instances(name) {
 			mayBecomeStandby := other.State.Running() && other.Owner != g.Owner && other.Reason == ""
 			if mayBecomeStandby {
@@ -339,19 +340,19 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 	switch g.Wait.For {
 	case api.WaitForInstance:
 		problem.Kind, problem.Level = KindWaitDependency, api.LevelBusy
-		problem.Remedy = `"haobox why ` + name + `" shows which instance`
+		problem.Remedy = `"haobox why ` + shell.Word(name) + `" shows which instance`
 		// A disabled instance will not start by itself. Wait.On has only its node, so its clone is found in the text.
 		for _, c := range j.f.Status.Services {
 			needed := g.Replication == nil || slices.Contains(g.Replication.Instances, c.InstanceOf)
 			awaited := needed && c.InstanceOn == on && strings.Contains(g.Wait.Text, shortName(c.InstanceOf))
 			if awaited && c.State == api.ServiceDisabled {
 				problem.Level = api.LevelBad
-				problem.Remedy = `start both with "haobox service start ` + shortName(c.InstanceOf) + `"`
+				problem.Remedy = `start both with "haobox service start ` + shell.Word(shortName(c.InstanceOf)) + `"`
 			}
 		}
 	case api.WaitForService:
 		problem.Kind, problem.Level = KindWaitDependency, api.LevelBusy
-		problem.Remedy = `see "haobox why ` + shortName(on) + `"`
+		problem.Remedy = `see "haobox why ` + shell.Word(shortName(on)) + `"`
 	case api.WaitForPromotable:
 		problem.Kind, problem.Remedy = KindWaitEligible, eligibleRemedy(g)
 	case api.WaitForDecision:
@@ -364,7 +365,7 @@ func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
 
 // eligibleRemedy says what to do about a role that has no instance which may be promoted.
 func eligibleRemedy(g api.Service) string {
-	promote := `"haobox service promote ` + shortName(g.Name) + ` NODE`
+	promote := `"haobox service promote ` + shell.Word(shortName(g.Name)) + ` NODE`
 	switch {
 	case g.Wait.On != "":
 		return "bring " + g.Wait.On + " and its instance back; if its data is gone for good, " +

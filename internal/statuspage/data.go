@@ -11,6 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // The kinds of problems that the data of an instance show. Its agent names further ones.
@@ -147,8 +148,9 @@ func decisionRemedy(role api.Service) string {
 	repair := "if a node has the wrong data, mount its disk and restart its instance; "
 	if i := slices.IndexFunc(data.Data, func(d api.InstanceData) bool { return d.Complete && !d.Remote }); i >= 0 {
 		node := data.Data[i].Node
-		return repair + `or run "haobox service promote ` + name + " " + node + `", ` +
+		return repair + `or run "haobox service promote ` + shell.Word(name) + " " + node + `", ` +
 			"because " + node + " has all known data"
 	}
-	return repair + `if the newest data is gone for good, run "haobox service promote ` + name + ` NODE --accept-loss"`
+	return repair + `if the newest data is gone for good, run "haobox service promote ` + shell.Word(name) +
+		` NODE --accept-loss"`
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // KindDrillFailed is a step of a drill that has failed, and has not passed since.
@@ -16,9 +17,9 @@ const KindDrillFailed api.ProblemKind = "drill-failed"
 // page is Complete, which means that rgmanager has said which services there are.
 func (p *Page) judgeDrills(f Facts) {
 	for _, r := range f.Drills {
-		retryArgs := fmt.Sprintf("--steps %s %s", r.Step, r.Service)
+		retryArgs := []string{"--steps", string(r.Step), r.Service}
 		if r.Step == api.DrillSite { // r.Service is then "site=NAME".
-			retryArgs = "--site " + strings.TrimPrefix(r.Service, whatif.SitePrefix)
+			retryArgs = []string{"--site", strings.TrimPrefix(r.Service, whatif.SitePrefix)}
 		} else if p.Complete && f.Status.Service(f.Status.FullName(r.Service)) == nil {
 			continue
 		}
@@ -27,7 +28,7 @@ func (p *Page) judgeDrills(f Facts) {
 			p.add(api.Problem{
 				Level: api.LevelBad, Kind: KindDrillFailed, Object: r.Service, Since: r.Time,
 				Text:   fmt.Sprintf("%s failed the %s step of a drill: %s", r.Service, r.Step, r.Detail),
-				Remedy: fmt.Sprintf(`fix the cause, then run "haobox drill %s"`, retryArgs),
+				Remedy: fmt.Sprintf(`fix the cause, then run "haobox drill %s"`, shell.Join(retryArgs)),
 			})
 		}
 	}

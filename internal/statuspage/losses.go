@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // System says whether the cluster would survive the loss of a z/VM system or another host now, with all its guests.
@@ -128,7 +129,8 @@ func stopCaution(services []api.Service) string {
 		which += fmt.Sprintf(" (and %d more)", len(names)-1)
 	}
 	return fmt.Sprintf(`%s would not fail over if its disk hung or its stop failed; change that with `+
-		`"haobox service set %s hardrecovery=1 stop_timeout=%d".`, which, names[0], resource.UsualStopTimeout)
+		`"haobox service set %s hardrecovery=1 stop_timeout=%d".`,
+		which, shell.Word(names[0]), resource.UsualStopTimeout)
 }
 
 func (p *Page) addSystem(a whatif.Answer, hypervisor string) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // maxNeverRanLines bounds NeverRanLines. Our choice: nine nodes have hundreds of combinations.
@@ -28,7 +29,7 @@ func (p *Page) NeverRanLines() (lines []string) {
 		}
 		first := byNodes[nodes][0]
 		lines = append(lines, fmt.Sprintf(`%s never run on %s; try that with "haobox service move %s %s".`,
-			servicesHave(byNodes[nodes]), nodes, first.Name, first.NeverRanOn[0]))
+			servicesHave(byNodes[nodes]), nodes, shell.Word(first.Name), first.NeverRanOn[0]))
 	}
 	return lines
 }

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // A start or stop is worth a line of its own after slowAfter, and needs a person after stuckAfter. Our choice:
@@ -162,20 +163,20 @@ func (j *serviceJudge) judgeState(g api.Service, row *ServiceRow) {
 		// NodeName returns "none" if neither node is known. That part of the text is cut off then.
 		text := "failed, and may still be running on " + st.NodeName(cmp.Or(g.StopFailedOn, g.LastOwner))
 		report(api.LevelBad, KindServiceFailed, g.Transition, strings.TrimSuffix(text, " on none"),
-			`once all of it has stopped: "haobox service start `+name+`"`)
+			`once all of it has stopped: "haobox service start `+shell.Word(name)+`"`)
 	case g.State == api.ServiceStopped && j.f.sketch:
 		// The status comes from other software, such as the ricci of RHEL 6, and does not say why.
 		report(api.LevelBusy, KindServiceDown, g.Transition, "is stopped", "")
 	case g.State == api.ServiceStopped:
 		report(api.LevelBad, KindServiceDown, g.Transition, "is stopped",
-			fmt.Sprintf(`see "haobox why %s", or start it with "haobox service start %[1]s"`, name))
+			fmt.Sprintf(`see "haobox why %s", or start it with "haobox service start %[1]s"`, shell.Word(name)))
 	case slices.Contains(recoveryStates, g.State):
-		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `see "haobox why `+name+`"`)
+		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `see "haobox why `+shell.Word(name)+`"`)
 	case g.Failures.Disabled:
 		row.Reason = g.Reason
 		report(api.LevelBad, KindServiceDown, g.Transition, "has failed, and its recovery policy has disabled it",
 			fmt.Sprintf(`start it with "haobox service start %s", or keep it stopped with "haobox service stop %[1]s"`,
-				name))
+				shell.Word(name)))
 	case g.State != api.ServiceStarted: // disabled, as somebody wanted it
 		row.Level = api.LevelBusy
 	}
@@ -188,7 +189,7 @@ func (j *serviceJudge) judgeFlagsAndFailures(g api.Service, row *ServiceRow) {
 	if g.Flags&api.FlagFrozen != 0 {
 		report(api.LevelBusy, KindServiceFrozen, time.Time{},
 			"is frozen: the cluster does not check, start or stop it",
-			`unfreeze it with "haobox service thaw `+name+`"`)
+			`unfreeze it with "haobox service thaw `+shell.Word(name)+`"`)
 	}
 	if g.Flags&api.FlagPartial != 0 {
 		row.Reason = g.Reason
@@ -200,7 +201,7 @@ func (j *serviceJudge) judgeFlagsAndFailures(g api.Service, row *ServiceRow) {
 	}
 	if g.Failures.Repeating {
 		report(api.LevelBad, KindServiceFailing, cmp.Or(g.Failures.Began, g.Failures.Since),
-			"has failed "+g.Failures.String()+", despite recovery", `see "haobox why `+name+`"`)
+			"has failed "+g.Failures.String()+", despite recovery", `see "haobox why `+shell.Word(name)+`"`)
 	}
 }
 
@@ -209,9 +210,9 @@ func lackOf(g api.Service) (text, remedy string) {
 	name := shortName(g.Name)
 	text = "is running without " + cmp.Or(g.Missing, "some of its resources")
 	if g.RetryAt.IsZero() && g.Wait.For != api.WaitForRepair {
-		return text, `start them again with "haobox service start ` + name + `"`
+		return text, `start them again with "haobox service start ` + shell.Word(name) + `"`
 	}
-	return text, `fix the cause, then run "haobox service start ` + name + `" to retry at once`
+	return text, `fix the cause, then run "haobox service start ` + shell.Word(name) + `" to retry at once`
 }
 
 // judgeWait adds the problem of a service that is waiting.
@@ -261,24 +262,24 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForCleanup:
 		return bad(KindWaitPerson, `clean up by hand, or give it back with "haobox config import --undo"`)
 	case api.WaitForRefresh:
-		return bad(KindServiceDown, `check again with "haobox service refresh `+name+`"`)
+		return bad(KindServiceDown, `check again with "haobox service refresh `+shell.Word(name)+`"`)
 	case api.WaitForUnlock:
 		return bad(KindWaitPerson, `run "haobox cluster start"`)
 	case api.WaitForThaw:
-		return bad(KindServiceDown, `run "haobox service thaw `+name+`"`)
+		return bad(KindServiceDown, `run "haobox service thaw `+shell.Word(name)+`"`)
 	case api.WaitForDependency:
 		if !j.disabled[g.Wait.On] { // The dependency is starting, or is reported as a problem of its own.
 			return api.Problem{
-				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `see "haobox why ` + on + `"`,
+				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `see "haobox why ` + shell.Word(on) + `"`,
 			}
 		}
-		return bad(KindWaitDependency, `start both with "haobox service start `+on+`"`)
+		return bad(KindWaitDependency, `start both with "haobox service start `+shell.Word(on)+`"`)
 	case api.WaitForConfig:
 		return api.Problem{Level: api.LevelBusy, Kind: KindChanging}
 	case api.WaitForRetry:
 		return bad(KindWaitRetry, retryRemedy(g))
 	case api.WaitForRepair:
-		return bad(KindServiceDown, `"haobox why `+name+`" shows what failed`)
+		return bad(KindServiceDown, `"haobox why `+shell.Word(name)+`" shows what failed`)
 	case api.WaitForCheck:
 		return bad(KindUnchecked, "check whether "+on+" is out of processes, file descriptors or memory")
 	case api.WaitForInstance, api.WaitForService, api.WaitForPromotable, api.WaitForDecision, api.WaitForVacancy:
@@ -293,10 +294,10 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 // what is known of each instance.
 func retryRemedy(g api.Service) string {
 	name := shortName(g.Name)
-	remedy := `fix the cause, then run "haobox service start ` + name + `" to retry at once`
+	remedy := `fix the cause, then run "haobox service start ` + shell.Word(name) + `" to retry at once`
 	if g.Replication != nil && g.Replication.Synchronous {
 		remedy += `; if the standby's data is damaged, bring the old primary back, and choose it with ` +
-			`"haobox service promote ` + name + ` NODE"`
+			`"haobox service promote ` + shell.Word(name) + ` NODE"`
 	}
 	return remedy
 }
@@ -340,7 +341,7 @@ func (j *serviceJudge) ofWork(g api.Service) api.Problem {
 	x := api.Problem{Level: api.LevelBusy, Kind: KindChanging}
 	if g.State == api.ServiceRecoverable {
 		x.Level, x.Kind, x.Since = api.LevelBad, KindServiceDown, g.Transition
-		x.Remedy = `"haobox why ` + shortName(g.Name) + `" shows what failed`
+		x.Remedy = `"haobox why ` + shell.Word(shortName(g.Name)) + `" shows what failed`
 	}
 	// In these states, the last transition was not the beginning of the work.
 	atRest := g.State == api.ServiceStarted || g.State == api.ServiceStopped || g.State == api.ServiceDisabled
@@ -354,8 +355,8 @@ func (j *serviceJudge) ofWork(g api.Service) api.Problem {
 	}
 	if g.Wait.For == api.WaitForResource {
 		holder := shortName(g.Wait.On) // This service must first stop a resource that g needs.
-		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "haobox service thaw %[1]s" or "haobox service stop %[1]s"`,
-			holder)
+		x.Remedy = fmt.Sprintf(`if %s is frozen or failed: "haobox service thaw %s" or "haobox service stop %[2]s"`,
+			holder, shell.Word(holder))
 	}
 	return x
 }

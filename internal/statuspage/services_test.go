@@ -41,3 +41,12 @@ func TestJudge_ServiceWithoutHardRecovery(t *testing.T) {
 		t.Errorf("for a disabled service: %s", caution)
 	}
 }
+
+func TestJudge_AdviceQuotesNames(t *testing.T) {
+	t.Parallel()
+	f := well()
+	f.Status.Services[0].Name, f.Status.Services[0].Flags = "service:R&D web", api.FlagFrozen
+	if text := Judge(f).Text(View{}); !strings.Contains(text, `"haobox service thaw 'R&D web'"`) {
+		t.Errorf("the command cannot be pasted:\n%s", text)
+	}
+}

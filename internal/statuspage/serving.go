@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // These are the kinds of problems of a service that is not known to serve.
@@ -88,7 +89,8 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 	}
 	h, name := g.Health, shortName(g.ConfiguredName())
 	x := api.Problem{Level: api.LevelBad, Kind: KindUnhealthy, Object: row.Name,
-		Text: row.Name + " " + row.Health.Text, Remedy: `"haobox why ` + row.Name + `" shows its last output`}
+		Text: row.Name + " " + row.Health.Text, Remedy: `"haobox why ` + shell.Word(row.Name) +
+			`" shows its last output`}
 	switch {
 	case row.Health.State == api.HealthPending:
 		x.Level, x.Kind, x.Remedy = api.LevelBusy, KindHealthPending, ""
@@ -98,22 +100,25 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 			`if the nodes are not meant to reach it, set peer="0" in the <healthcheck> of ` + name
 	case h.Requested: // Somebody has caused an outage by asking systemd to stop or restart the unit.
 		x.Remedy = `to end the wait, start the unit with systemctl on ` + row.Node + `; to keep it stopped, run ` +
-			`"haobox service stop ` + name + `", or "haobox service freeze ` + name + `" to keep its disks mounted`
+			`"haobox service stop ` + shell.Word(name) + `", or "haobox service freeze ` + shell.Word(name) +
+			`" to keep its disks mounted`
 	case h.Outage:
 		x.Remedy = "it waits for that on " + row.Node + ", because no other node could do better; repair it there"
 	case h.ReportOnly: // The check fails, but the application answers.
 		x.Remedy = h.ReportOnlyReason() + `, so it is not restarted; check what it depends on, or run ` +
-			`"haobox service restart ` + row.Name + `"; ` + x.Remedy
+			`"haobox service restart ` + shell.Word(row.Name) + `"; ` + x.Remedy
 	case h.CannotStop:
 		x.Remedy = "its stop has failed, so it stays on " + row.Node + "; " + x.Remedy
 	case h.Everywhere: // The check fails, and recovery has run out of nodes.
 		x.Remedy = "no other node is left to try, so it keeps running on " + row.Node + "; check what it depends " +
 			"on; " + x.Remedy
 	case h.BackingOff:
-		x.Remedy = `it has failed recently, so its recovery waits; "haobox why ` + row.Name + `" says until when, ` +
-			`and "haobox service restart ` + row.Name + `" restarts it now`
+		x.Remedy = `it has failed recently, so its recovery waits; "haobox why ` + shell.Word(row.Name) +
+			`" says until when, ` +
+			`and "haobox service restart ` + shell.Word(row.Name) + `" restarts it now`
 	case h.Check == "":
-		x.Remedy += `; without a health check it is not recovered, but "haobox service restart ` + row.Name +
+		x.Remedy += `; without a health check it is not recovered, but "haobox service restart ` +
+			shell.Word(row.Name) +
 			`" restarts it`
 		if h.PageOK && h.Rejected { // A web page that used to work now answers with an error.
 			x.Remedy += "; if that answer is intended, stop the service and start it again"

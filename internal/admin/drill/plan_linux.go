@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/platform"
 )
@@ -410,7 +411,8 @@ func (d *drill) awaitVerdict(ctx context.Context) (st *api.Status, svc *api.Serv
 			return true, err
 		}
 		if !svc.State.Running() {
-			return true, fmt.Errorf(`%s is %s: "haobox service start %[1]s" starts it`, d.Service, svc.State)
+			return true, fmt.Errorf(`%s is %s: "haobox service start %s" starts it`,
+				d.Service, svc.State, shell.Word(d.Service))
 		}
 		v := verify.Check(svc)
 		return !v.Pending(), v.Err()

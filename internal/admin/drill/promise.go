@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // siteLoss is what the drill of a site knows before the fault. Its methods compare the outcome with the promise.
@@ -157,7 +158,7 @@ func (s *siteLoss) fenced(attempts []api.FenceOp) (done bool, err error) {
 		asPromised := op.How == api.HowAgent && path.Base(op.Agent) == path.Base(f.Agent)
 		if s.Only[f.Node] != "" && !asPromised {
 			return true, fmt.Errorf("%s was not proven off by %s, so the drill shows nothing about a real loss; "+
-				`"haobox why %[1]s" shows what happened`, f.Node, f.Agent)
+				`"haobox why %s" shows what happened`, f.Node, f.Agent, shell.Word(f.Node))
 		}
 	}
 	return true, nil

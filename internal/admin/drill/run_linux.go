@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -289,8 +290,8 @@ func (d *drill) relocate(ctx context.Context, node string) error {
 	case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
 		return failed("%s did not move to %s: %s", d.Service, node, cmp.Or(a.Reason, a.Text))
 	case a.Owner != 0 && a.Owner != target.ID:
-		return failed(`%s did not start on %s, and is running on %s; "haobox why %[1]s" has details`,
-			d.Service, node, st.NodeName(a.Owner))
+		return failed(`%s did not start on %s, and is running on %s; "haobox why %s" has details`,
+			d.Service, node, st.NodeName(a.Owner), shell.Word(d.Service))
 	}
 	return nil
 }
@@ -304,7 +305,7 @@ func (d *drill) move(ctx context.Context, c *Client) (string, error) {
 	}
 	owner, err := d.awaitWell(ctx, c, nil)
 	if err == nil && owner != d.away {
-		err = failed(`%s did not stay on %s; "haobox why %[1]s" has details`, d.Service, d.away)
+		err = failed(`%s did not stay on %s; "haobox why %s" has details`, d.Service, d.away, shell.Word(d.Service))
 	}
 	return fmt.Sprintf("%s moved from %s to %s", d.Service, d.Home, owner), err
 }
@@ -453,8 +454,8 @@ func (d *drill) putBack(ctx context.Context) error {
 	case verify.Check(svc).State == verify.Down && !svc.Up():
 		return fmt.Errorf(`%v: "haobox status" says what it needs`, verify.Check(svc))
 	case !homeWorks:
-		return fmt.Errorf(`%s stays on %s: once %s is back, run "haobox service move %[1]s %[3]s"`,
-			d.Service, cmp.Or(svc.OwnerName, "another node"), d.Home)
+		return fmt.Errorf(`%s stays on %s: once %s is back, run "haobox service move %s %[3]s"`,
+			d.Service, cmp.Or(svc.OwnerName, "another node"), d.Home, shell.Word(d.Service))
 	}
 	back := drain.Return{Service: d.FullName, Nodes: []string{d.Home}, NoMigration: true}
 	if err = maintenance.Drainer(ctx, d.env, d.Limit).MoveBack(ctx, back); err != nil {

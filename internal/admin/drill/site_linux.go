@@ -34,6 +34,7 @@ import (
 	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -399,7 +400,8 @@ func (d *drill) putBackIfPossible(ctx context.Context, lastRound bool) error {
 		return d.putBack(ctx)
 	}
 	if lastRound {
-		sayf(ctx, `%s stays on %s: "haobox plan relocate %[1]s %[3]s" says why.`, d.Service, g.OwnerName, d.Home)
+		sayf(ctx, `%s stays on %s: "haobox plan relocate %s %s" says why.`,
+			d.Service, g.OwnerName, shell.Word(d.Service), d.Home)
 	}
 	return err
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -82,7 +83,7 @@ func serves(g *api.Service) bool {
 // graceHint says how to give a service more time.
 func graceHint(service string) string {
 	return fmt.Sprintf(`if it needs longer to start, run "haobox service set %s --health-grace TIME"`,
-		cmp.Or(status.Short(service), "SERVICE"))
+		shell.Word(cmp.Or(status.Short(service), "SERVICE")))
 }
 
 // proofTime returns for how long a service has to serve without a fault. asked says that a client of the roll asks it.

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/suggest"
 )
 
@@ -125,7 +126,8 @@ func leavesEmpty(drain whatif.Answer) error {
 		return fmt.Errorf("the cluster cannot lose %s: %s (%s)", drain.Subject, gap.Text, gap.Remedy)
 	}
 	return fmt.Errorf(`the cluster cannot lose %s: %s cannot move to another node ("haobox plan standby %[1]s" `+
-		`says why, and "haobox service stop %[2]s" stops it)`, drain.Subject, status.Short(service))
+		`says why, and "haobox service stop %[3]s" stops it)`,
+		drain.Subject, status.Short(service), shell.Word(status.Short(service)))
 }
 
 // repairable returns the gap of a service if the administrator can do something about it, or else nil. An earlier

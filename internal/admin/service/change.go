@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -139,7 +140,8 @@ func (o Operator) startAdded(
 		return resultOf(s, isNew), nil
 	case stoppedByPerson && !isNew:
 		return resultOf(s, isNew), fmt.Errorf(
-			`%s already exists, but an administrator has stopped it; run "haobox service start %[1]s"`, name)
+			`%s already exists, but an administrator has stopped it; run "haobox service start %s"`,
+			name, shell.Word(name))
 	case s.Up(), s.State == api.ServiceFailed, isNew && s.Reason != "":
 		return o.proveNew(ctx, added, isNew) // The cluster has acted by itself, so only the outcome is checked.
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // startInstances starts all instances of a clone, or the one on a node. An instance that runs is not touched.
@@ -105,10 +106,11 @@ func refuseMove(st *api.Status, s *api.Service) error {
 		isRole := role.Replication != nil && role.InstanceOf == ""
 		if isRole && slices.Contains(role.Replication.Instances, id) {
 			return fmt.Errorf(`an instance of %s cannot be moved; for a switchover, run "haobox service move %s"`,
-				shortName(id), shortName(role.Name))
+				shortName(id), shell.Word(shortName(role.Name)))
 		}
 	}
-	return fmt.Errorf(`an instance of a clone cannot be moved; "haobox service stop %s@NODE" stops one`, shortName(id))
+	return fmt.Errorf(`an instance of a clone cannot be moved; "haobox service stop %s@NODE" stops one`,
+		shell.Word(shortName(id)))
 }
 
 // Promote starts a service with <promote> on a node whose instance is not known to have all data. It first shows what
@@ -139,8 +141,8 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	case s.Owner == target:
 		return o.proveRunning(ctx, s.Name, target, noChange)
 	case s.Owner != 0:
-		return Result{}, fmt.Errorf(`%s is %v on %s; for a switchover, run "haobox service move %[1]s %[4]s"`,
-			name, s.State, s.OwnerName, node)
+		return Result{}, fmt.Errorf(`%s is %v on %s; for a switchover, run "haobox service move %[5]s %[4]s"`,
+			name, s.State, s.OwnerName, node, shell.Word(name))
 	}
 	for _, line := range KnownData(st, s) {
 		o.Progress(line)
@@ -204,7 +206,7 @@ func PromoteError(a api.Answer, service, node string) error {
 	case api.ResultAlreadyRunning:
 		why = "it is running on another node"
 	}
-	return fmt.Errorf(`cannot promote %s on %s: %s; see "haobox why %[1]s"`, service, node, why)
+	return fmt.Errorf(`cannot promote %s on %s: %s; see "haobox why %s"`, service, node, why, shell.Word(service))
 }
 
 // notARole returns the error for promoting a service without <promote>. For a clone, it names the role to use instead.
@@ -270,15 +272,16 @@ func (d definition) checkUnused(leaving []definition) error {
 			continue
 		}
 		if slices.Contains(other.promoted(), d) {
-			return fmt.Errorf(`%s promotes %s; "haobox service remove %[1]s" removes both`, other.name(), d.name())
+			return fmt.Errorf(`%s promotes %s; "haobox service remove %s" removes both`,
+				other.name(), d.name(), shell.Word(other.name()))
 		}
 		switch attr := set.Relations(set.At(other.elem)).Naming(d.id()); {
 		case attr == "depend":
-			return fmt.Errorf(`%s depends on %s; remove it first, or run "haobox service set %[1]s --depend ''"`,
-				other.name(), d.name())
+			return fmt.Errorf(`%s depends on %s; remove it first, or run "haobox service set %s --depend ''"`,
+				other.name(), d.name(), shell.Word(other.name()))
 		case attr != "":
-			return fmt.Errorf(`%s refers to %s in %s; remove it first, or run "haobox service set %[1]s %[3]s="`,
-				other.name(), d.name(), attr)
+			return fmt.Errorf(`%s refers to %s in %s; remove it first, or run "haobox service set %s %[3]s="`,
+				other.name(), d.name(), attr, shell.Word(other.name()))
 		}
 	}
 	return nil

@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -159,7 +160,8 @@ func hindrance(st *api.Status, s *api.Service, starts bool) error {
 		return errors.New("the cluster is in maintenance mode, and neither starts nor stops services; " +
 			`run "haobox cluster maintenance off" first`)
 	case s != nil && s.Flags&api.FlagFrozen != 0:
-		return fmt.Errorf(`%s is frozen; run "haobox service thaw %[1]s" first`, shortName(s.Name))
+		return fmt.Errorf(`%s is frozen; run "haobox service thaw %s" first`,
+			shortName(s.Name), shell.Word(shortName(s.Name)))
 	case starts && st.Locked:
 		return errors.New(`services are locked, so none can start; "haobox cluster start" unlocks them`)
 	}
@@ -179,8 +181,8 @@ func (o Operator) lookToAct(ctx context.Context, name string, starts bool) (*api
 var errStillBusy = errors.New("the cluster is still working on it")
 
 func (o Operator) timedOut(id, what string) error {
-	return fmt.Errorf(`after %v, %s %s; %w: see "haobox why %[2]s", or use a longer --wait`,
-		phrase.Duration(o.Wait), shortName(id), what, errStillBusy)
+	return fmt.Errorf(`after %v, %s %s; %w: see "haobox why %s", or use a longer --wait`,
+		phrase.Duration(o.Wait), shortName(id), what, errStillBusy, shell.Word(shortName(id)))
 }
 
 // request sends a request to rgmanager, and returns nil if rgmanager has carried it out. It repeats the request for up
@@ -283,11 +285,11 @@ func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) erro
 	case s.Flags&api.FlagPartial != 0 && a.Code == api.ResultFail:
 		return notRunning(s, cmp.Or(a.Reason, s.Reason))
 	case restored && a.Reason == "":
-		return fmt.Errorf(`%s is still running on %s: no other node can take it; see "haobox why %[1]s"`,
-			shortName(s.Name), s.OwnerName)
+		return fmt.Errorf(`%s is still running on %s: no other node can take it; see "haobox why %s"`,
+			shortName(s.Name), s.OwnerName, shell.Word(shortName(s.Name)))
 	case restored:
 		return fmt.Errorf(`%s could not move: %s; it was stopped for the attempt, and moved back to %s; `+
-			`see "haobox why %[1]s"`, shortName(s.Name), why, s.OwnerName)
+			`see "haobox why %s"`, shortName(s.Name), why, s.OwnerName, shell.Word(shortName(s.Name)))
 	case s.State == api.ServiceStarted:
 		return fmt.Errorf("%s is still running on %s: %s", shortName(s.Name), s.OwnerName, why)
 	case r.Action == "disable" || r.Action == "stop":
@@ -310,11 +312,11 @@ type downError struct {
 
 func (e *downError) Error() string {
 	if e.missing != "" {
-		return fmt.Sprintf(`%s is running on %s without %s: %s; fix that, then run "haobox service start %[1]s"`,
-			e.name, e.node, e.missing, e.why)
+		return fmt.Sprintf(`%s is running on %s without %s: %s; fix that, then run "haobox service start %s"`,
+			e.name, e.node, e.missing, e.why, shell.Word(e.name))
 	}
-	return fmt.Sprintf(`%s is not running (it is %v): %s; fix that, then run "haobox service start %[1]s"`,
-		e.name, e.state, e.why)
+	return fmt.Sprintf(`%s is not running (it is %v): %s; fix that, then run "haobox service start %s"`,
+		e.name, e.state, e.why, shell.Word(e.name))
 }
 
 func notRunning(s *api.Service, why string) error {
@@ -330,7 +332,7 @@ func unhealthy(s *api.Service, reason string) error {
 	if !strings.Contains(reason, s.Unhealthy()) {
 		reason = shortName(s.Name) + " " + s.Unhealthy()
 	}
-	reason = fmt.Sprintf(`%s; see "haobox why %s"`, reason, shortName(s.Name))
+	reason = fmt.Sprintf(`%s; see "haobox why %s"`, reason, shell.Word(shortName(s.Name)))
 	return errors.New(api.WithAnswer(reason, s.Health.Output))
 }
 
@@ -391,8 +393,8 @@ func (o Operator) proveRunning(ctx context.Context, id string, node cluster.Node
 		return Result{}, unhealthy(s, "")
 	case node != anyNode && s.Owner != node:
 		return Result{}, fmt.Errorf("%s is running on %s, not on the node that you asked for; "+
-			`"haobox why %[1]s" says why`,
-			shortName(id), s.OwnerName)
+			`"haobox why %s" says why`,
+			shortName(id), s.OwnerName, shell.Word(shortName(id)))
 	}
 	return resultOf(s, changed), nil
 }
@@ -458,8 +460,8 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	elsewhere := target != anyNode && s.Owner != target
 	switch {
 	case runs && elsewhere:
-		err = fmt.Errorf(`%s is running on %s; to move it, run "haobox service move %[1]s %[3]s"`,
-			name, s.OwnerName, node)
+		err = fmt.Errorf(`%s is running on %s; to move it, run "haobox service move %[4]s %[3]s"`,
+			name, s.OwnerName, node, shell.Word(name))
 	case s.Wait.For == api.WaitForHealth: // Another request would end that wait.
 		return o.proveRunning(ctx, s.Name, target, noChange)
 	case runs && partial:
@@ -550,7 +552,8 @@ func (o Operator) stop(ctx context.Context, name string) (Result, error) {
 		return Result{}, err
 	}
 	if after.State != api.ServiceDisabled {
-		return Result{}, fmt.Errorf(`%s is %v again; "haobox why %[1]s" says why`, shortName(s.Name), after.State)
+		return Result{}, fmt.Errorf(`%s is %v again; "haobox why %s" says why`,
+			shortName(s.Name), after.State, shell.Word(shortName(s.Name)))
 	}
 	return resultOf(after, s.State != api.ServiceDisabled || s.StopFailed()), nil
 }
@@ -562,7 +565,8 @@ func (o Operator) lookRunning(ctx context.Context, name string) (*api.Status, *a
 		s, err = o.settle(ctx, s.Name)
 	}
 	if err == nil && !s.Up() {
-		err = fmt.Errorf(`%s is %v; run "haobox service start %[1]s"`, shortName(s.Name), s.State)
+		err = fmt.Errorf(`%s is %v; run "haobox service start %s"`,
+			shortName(s.Name), s.State, shell.Word(shortName(s.Name)))
 	}
 	return st, s, err
 }
@@ -635,7 +639,8 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	}
 	result, err := o.proveRunning(ctx, s.Name, r.Target, didChange)
 	if err == nil && result.Node == s.OwnerName {
-		err = fmt.Errorf(`%s is on %s again; "haobox why %[1]s" says why`, result.Name, result.Node)
+		err = fmt.Errorf(`%s is on %s again; "haobox why %s" says why`,
+			result.Name, result.Node, shell.Word(result.Name))
 	}
 	return result, err
 }

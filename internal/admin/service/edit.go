@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/edit"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/suggest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -164,8 +165,8 @@ func (s *Spec) add(doc *xmldoc.Document, name string) error {
 	}
 	before := string(doc.Bytes())
 	if s.edit(d) != nil || string(doc.Bytes()) != before {
-		return fmt.Errorf(`%s %w; see "haobox service show %[1]s", and change it with "haobox service set"`,
-			name, errExists)
+		return fmt.Errorf(`%s %w; see "haobox service show %s", and change it with "haobox service set"`,
+			name, errExists, shell.Word(name))
 	}
 	return nil
 }

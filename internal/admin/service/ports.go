@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -47,7 +48,7 @@ func (o Operator) awaitPorts(ctx context.Context, top *resource.Node) error {
 	}
 	if mayBeBlocked {
 		o.Progress(fmt.Sprintf("warning: %s listens on no TCP port yet, so none is opened in firewalld; "+
-			`if it needs one, run "haobox service set %[1]s --open-port PORT"`, name))
+			`if it needs one, run "haobox service set %s --open-port PORT"`, name, shell.Word(name)))
 	}
 	return ctx.Err()
 }

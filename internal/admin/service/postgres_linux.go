@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -348,7 +349,7 @@ func (a *adoption) reportBehind(ctx context.Context) error {
 		}
 	}
 	return fmt.Errorf("another instance of %s may hold commits that %s lacks, so none was promoted; "+
-		`run "haobox service promote %[1]s NODE" for the node with the right data`, a.name, a.node)
+		`run "haobox service promote %s NODE" for the node with the right data`, a.name, a.node, shell.Word(a.name))
 }
 
 // awaitStandbys waits until the instances of all nodes that take services stream, and one of them is synchronous.

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/healthcheck/prober"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 const (
@@ -174,7 +175,7 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 		o.Progress(fmt.Sprintf("%s listens on port %s. It has no health check, so it is not recovered if it hangs.",
 			in.Service, portList(s.Health.Ports)))
 		o.Progress(fmt.Sprintf(`No standard check fits it; give "haobox service set %s" `+
-			"the option --health URL or --health-command COMMAND.", in.Service))
+			"the option --health URL or --health-command COMMAND.", shell.Word(in.Service)))
 		return out, ctx.Err() // To find no check is not an error, unless the search was interrupted.
 	}
 	if strings.HasPrefix(p.url, "tcp") {
@@ -183,7 +184,7 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 	question := fmt.Sprintf(`The check "%s" passes. Add it?`, p.options())
 	return ProposedCheck{
 		Offer:   &Offer{Question: question, Service: s.Name, Settings: settings},
-		Command: "haobox service set " + in.Service + " " + p.options(),
+		Command: "haobox service set " + shell.Word(in.Service) + " " + p.options(),
 	}, ctx.Err()
 }
 

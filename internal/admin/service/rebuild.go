@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -109,15 +110,15 @@ func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, err
 	name, own, n := shortName(r.role), st.Service(r.id()), st.Node(r.node)
 	switch {
 	case own == nil:
-		err = fmt.Errorf(`%s has no instance on '%s'; "haobox service show %[1]s" lists them`,
-			shortName(r.clone), r.node)
+		err = fmt.Errorf(`%s has no instance on '%s'; "haobox service show %s" lists them`,
+			shortName(r.clone), r.node, shell.Word(shortName(r.clone)))
 	case !runsServices(n):
 		err = fmt.Errorf(`%s cannot run services now; "haobox status" says why`, r.node)
 	case role.OwnerName == r.node:
 		err = fmt.Errorf(`%s is the primary of %s, and only a standby can be rebuilt; `+
-			`run "haobox service move %[2]s" first`, r.node, name)
+			`run "haobox service move %s" first`, r.node, name, shell.Word(name))
 	case role.Owner == 0 || role.Replication == nil:
-		err = fmt.Errorf(`%s has no primary to copy the data from; see "haobox why %[1]s"`, name)
+		err = fmt.Errorf(`%s has no primary to copy the data from; see "haobox why %s"`, name, shell.Word(name))
 	default:
 		err = hindrance(st, own, withStart) // lookToAct has checked only the role. The instance may be frozen too.
 	}
@@ -305,8 +306,8 @@ func (o Operator) checkHost(ctx context.Context, st *api.Status, id, name string
 	}
 	info := d.info()
 	if info.Only && !slices.ContainsFunc(info.Prefers, func(p string) bool { return strings.EqualFold(p, name) }) {
-		return fmt.Errorf(`%s may run only on %s; "haobox service set %[1]s --prefer" changes that`,
-			info.Name, strings.Join(info.Prefers, ", "))
+		return fmt.Errorf(`%s may run only on %s; "haobox service set %s --prefer" changes that`,
+			info.Name, strings.Join(info.Prefers, ", "), shell.Word(info.Name))
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // withInstances returns a service, or all its instances if it is a clone. For a role, the instances that it promotes
@@ -56,7 +57,8 @@ func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Resu
 	}
 	for _, x := range all {
 		if x.State == api.ServiceFailed {
-			return Result{}, fmt.Errorf(`%s has failed; run "haobox service stop %[1]s" first`, shortName(x.Name))
+			return Result{}, fmt.Errorf(`%s has failed; run "haobox service stop %s" first`,
+				shortName(x.Name), shell.Word(shortName(x.Name)))
 		}
 	}
 	for _, x := range all {
@@ -88,8 +90,8 @@ func (o Operator) refresh(ctx context.Context, name string) (Result, error) {
 	case err != nil:
 		return Result{}, err
 	case s.State == api.ServiceDisabled || s.State == api.ServiceFailed:
-		return Result{}, fmt.Errorf(`%s is %v, so the cluster does not probe it; run "haobox service start %[1]s"`,
-			shortName(s.Name), s.State)
+		return Result{}, fmt.Errorf(`%s is %v, so the cluster does not probe it; run "haobox service start %s"`,
+			shortName(s.Name), s.State, shell.Word(shortName(s.Name)))
 	}
 	o.Progress("checking all nodes for " + shortName(s.Name))
 	if err := o.request(ctx, api.Request{Service: s.Name, Action: "refresh"}); err != nil {
@@ -208,8 +210,8 @@ func leftDown(st *api.Status, names []string) error {
 		down := s.State == api.ServiceFailed || s.State == api.ServiceStopped
 		if down && slices.Contains(names, s.Name) {
 			errs = append(errs, fmt.Errorf(`%s is %v, and stays down until "haobox cluster maintenance off"; `+
-				`see "haobox why %[1]s"`,
-				shortName(s.Name), s.State))
+				`see "haobox why %s"`,
+				shortName(s.Name), s.State, shell.Word(shortName(s.Name))))
 		}
 	}
 	return errors.Join(errs...)

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/postgres"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // rollingRestart is one restart of all instances of a clone.
@@ -200,7 +201,8 @@ func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 	}
 	st, err := r.awaitChecks(ctx, r.id, "has not been checked yet", func(resource.Health) bool { return true })
 	if err == nil && !r.ready(st) {
-		err = fmt.Errorf(`%s has failed during the restart; see "haobox why %[1]s"`, shortName(r.role))
+		err = fmt.Errorf(`%s has failed during the restart; see "haobox why %s"`,
+			shortName(r.role), shell.Word(shortName(r.role)))
 	}
 	return st, err
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/drain"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -91,7 +92,7 @@ func (o Operator) tryOnEachNode(ctx context.Context, d definition, result *Resul
 			continue
 		}
 		failures = append(failures, fmt.Errorf(`%s was added, but cannot fail over to %s: %s; fix that there, `+
-			`and try again with "haobox service move %[1]s %[2]s"`, result.Name, node, t.Detail))
+			`and try again with "haobox service move %s %[2]s"`, result.Name, node, t.Detail, shell.Word(result.Name)))
 		if err := r.goBack(ctx); err != nil { // The next node must get a service that works.
 			return errors.Join(append(failures, err)...)
 		}
@@ -194,7 +195,7 @@ func (r trialRun) checkHarmless(ctx context.Context, node string) error {
 	}
 	if !plan.Starts(r.first.Name, node) {
 		return errors.New(cmp.Or(plan.Reason, fmt.Sprintf(`that node cannot take it now; "haobox why %s" says why`,
-			shortName(r.first.Name))))
+			shell.Word(shortName(r.first.Name)))))
 	}
 	return nil
 }
@@ -221,7 +222,8 @@ func (r trialRun) goBack(ctx context.Context) error {
 		return r.enable(ctx, s.Name, r.first.Owner)
 	}
 	if err := r.moveTo(ctx, home, verify.Terms{}); err != nil {
-		return fmt.Errorf(`move %s back to %s after its trial: %w; see "haobox why %[1]s"`, name, home, err)
+		return fmt.Errorf(`move %s back to %s after its trial: %w; see "haobox why %s"`,
+			name, home, err, shell.Word(name))
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // transaction is one change. Its process has the turn from its beginning to its end.
@@ -262,7 +263,8 @@ func (v Verdict) err() error {
 	if v.Down == "" {
 		return v.Unknown
 	}
-	return fmt.Errorf(`%s is not running: %s; fix that, then run "haobox service start %[1]s"`, v.Down, v.Reason)
+	return fmt.Errorf(`%s is not running: %s; fix that, then run "haobox service start %s"`,
+		v.Down, v.Reason, shell.Word(v.Down))
 }
 
 // conclude verifies a change that is in force, rolls it back if need be, and tells all members the result.

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -265,7 +266,7 @@ func (d Drainer) await(
 		for _, v := range failed {
 			texts = append(texts, v.String())
 		}
-		return last, fmt.Errorf(`%s; "haobox why %s" has details`, phrase.Clauses(texts), failed[0].Name)
+		return last, fmt.Errorf(`%s; "haobox why %s" has details`, phrase.Clauses(texts), shell.Word(failed[0].Name))
 	case ctx.Err() != nil && undecided:
 		return last, fmt.Errorf("the wait for the services was interrupted: %w", ctx.Err())
 	case waitingFor != "":

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/verify"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // This file judges the services of a node that is being emptied. Package verify says whether each one runs and serves,
@@ -156,7 +157,7 @@ func (m *Moves) checkPlace(now time.Time, x *move, subject verify.Subject, v ver
 		return verify.Verdict{}
 	case broughtBack:
 		v.State, v.Text = verify.Faulted, cmp.Or(v.Elsewhere,
-			"failed on "+s.LastOwnerName+` ("haobox why `+v.Name+`" has details)`)
+			"failed on "+s.LastOwnerName+` ("haobox why `+shell.Word(v.Name)+`" has details)`)
 	case !m.gone && now.Sub(m.activeAt) >= stayLimit:
 		v.State, v.Text = verify.Down, "cannot leave "+m.from+", because no other node can take it"
 	case v.State != verify.Busy:

@@ -4,6 +4,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/record"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -114,7 +115,8 @@ func (wk *worker) continueRepair(j *job, ok bool) bool {
 		wk.log(platform.LevelNotice, l.Name(), "Inline recovery of %s complete", l.Name())
 		if lack.Subtrees != "" {
 			wk.log(platform.LevelNotice, l.Name(), "Note: Some non-critical resources were stopped during recovery.")
-			wk.log(platform.LevelNotice, l.Name(), "Run 'clusvcadm -c %s' to restore them to operation.", l.Name())
+			wk.log(platform.LevelNotice, l.Name(), "Run 'clusvcadm -c %s' to restore them to operation.",
+				shell.Word(l.Name()))
 		}
 	}
 	return false

@@ -12,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/nss"
 )
@@ -148,7 +149,7 @@ func (a *action) mayRebuild() bool { return a.call.Bool("rebuild") || a.rebuildA
 // refuse returns the error for data that only an administrator may discard.
 func (a *action) refuse(format string, args ...any) error {
 	return fmt.Errorf(`%w; to set this data aside and copy the primary's, run "haobox postgres rebuild %s %s"`,
-		fmt.Errorf(format, args...), cmp.Or(a.meta("service"), "SERVICE"), a.meta("on_node"))
+		fmt.Errorf(format, args...), shell.Word(cmp.Or(a.meta("service"), "SERVICE")), a.meta("on_node"))
 }
 
 // sharedFile has the settings that cluster.conf gives all instances, as far as the server has accepted them. confFile

@@ -15,6 +15,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform/pgsql"
 	"github.com/haobox/haobox/platform/volume"
 )
@@ -82,7 +83,7 @@ func (sb standby) makeRoom(ctx context.Context, to *upstream, fresh string, loca
 
 func (sb standby) roomAdvice() string {
 	return fmt.Sprintf(`free up space, or run "haobox postgres rebuild %s %s --delete-old"`,
-		cmp.Or(sb.meta("service"), "SERVICE"), sb.meta("on_node"))
+		shell.Word(cmp.Or(sb.meta("service"), "SERVICE")), sb.meta("on_node"))
 }
 
 // deleteOld deletes the tables and the WAL, after prepareRebuild. Settings and logs stay for moveAside. The folder of

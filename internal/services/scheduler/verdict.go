@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // Verdict says why a node was or was not taken for a service.
@@ -77,9 +78,9 @@ const (
 	elsewhere = api.ResultOK
 
 	takesNone     Template = `{node} takes no services now ({verdict}); see "haobox status"`
-	chooseAnother Template = `{node} {verdict}; choose another node, or see "haobox why {service}"`
+	chooseAnother Template = `{node} {verdict}; choose another node, or see "haobox why {argument}"`
 	startNode     Template = `run "haobox node start {node}", or add a node to its failover domain`
-	seeWhy        Template = `see "haobox why {service}", or add a node to its failover domain`
+	seeWhy        Template = `see "haobox why {argument}", or add a node to its failover domain`
 	makeRoom      Template = `make room on {node}: "haobox service move" or "haobox service stop"`
 )
 
@@ -146,12 +147,12 @@ var verdicts = [verdictCount]Row{
 		refuses: func(s *Service, n *Node) bool { return slices.Contains(s.Barred, n.ID) },
 		Results: Results{api.ResultDepend, elsewhere, elsewhere, elsewhere}, Reason: chooseAnother,
 		Obstacle: api.WaitForRetry,
-		Remedy:   `fix the cause, then run "haobox service start {service}" to retry at once`,
+		Remedy:   `fix the cause, then run "haobox service start {argument}" to retry at once`,
 	},
 	NotInDomain: {
 		Text:     "is not in the restricted failover domain",
 		Results:  Results{api.ResultDepend, elsewhere, api.ResultFail, api.ResultFail},
-		Reason:   `{service} may run only on {members}; "haobox service set {service} --prefer" changes that`,
+		Reason:   `{service} may run only on {members}; "haobox service set {argument} --prefer" changes that`,
 		Obstacle: api.WaitForDomain, Remedy: "add a node to its failover domain",
 	},
 	ExclusiveThere: {
@@ -229,8 +230,8 @@ type Words struct {
 	Verdict, Condition string
 }
 
-// Fill returns the text with the words put in.
+// Fill returns the text with the words put in. {argument} is the service as a word of a command.
 func (t Template) Fill(w Words) string {
 	return strings.NewReplacer("{service}", w.Service, "{base}", w.Base, "{node}", w.Node, "{members}", w.Members,
-		"{verdict}", w.Verdict, "{condition}", w.Condition).Replace(string(t))
+		"{verdict}", w.Verdict, "{condition}", w.Condition, "{argument}", shell.Word(w.Service)).Replace(string(t))
 }

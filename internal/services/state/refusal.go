@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/scheduler"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // Two safeguards apply to every request that starts or moves a service, whichever client sends it. No service starts
@@ -46,7 +47,8 @@ func (pl *Placer) refusalWith(q ServiceRequest, target cluster.NodeID) (res api.
 	}
 	if r.StopFailedOn != 0 && !r.State.Running() {
 		return api.ResultFail, fmt.Sprintf(`%s could not be stopped, and may still be running on %s; `+
-			`clean up there, then run "haobox service stop %[1]s"`, r.ShortName(), pl.NodeName(r.StopFailedOn))
+			`clean up there, then run "haobox service stop %s"`,
+			r.ShortName(), pl.NodeName(r.StopFailedOn), shell.Word(r.ShortName()))
 	}
 	_, relocates := q.(Relocate)
 	_, migrates := q.(Migrate)
@@ -88,7 +90,7 @@ func (pl *Placer) dataRefusal(r *Record, id cluster.NodeID) string {
 	switch {
 	case pl.pairs.isRemote(r, node):
 		return fmt.Sprintf(`the instance on %s is remote, so it is never synchronous; run "haobox service stop %s", `+
-			`and then "haobox service promote %[2]s %[1]s"`, node, r.ShortName())
+			`and then "haobox service promote %[2]s %[1]s"`, node, shell.Word(r.ShortName()))
 	case pl.pairs.unfit(r, id): // The instance exists, and its last check has found that a promotion would fail.
 		health := pl.RecordOn(pl.PolicyOf(r).Synchronous(), id).Health
 		return fmt.Sprintf("the instance on %s could not be promoted: %s", node, cmp.Or(health.Stalled, health.Unfit))

@@ -8,6 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/services/record"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -138,7 +139,7 @@ func (rf *refresher) doubtOf(r *Record, v verdict) string {
 	case newPrimary && !rf.promotion.Promotable(r, v.keeper):
 		return fmt.Sprintf("is promoted on %s, which may lack acknowledged commits; stop that server, "+
 			`or keep it with "haobox service promote %s %[1]s --accept-loss"`,
-			keeper, strings.TrimPrefix(r.Name, "service:"))
+			keeper, shell.Word(strings.TrimPrefix(r.Name, "service:")))
 	case rf.LeftAlone(r):
 		return rf.postponedWork(r, v)
 	}

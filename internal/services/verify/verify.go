@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // To come through means to run and to serve clients, on the Terms that the caller sets. The services that are judged
@@ -338,7 +339,8 @@ func (m moment) trackHealth(t Terms, s *api.Service, h *history) string {
 	switch {
 	case t.ErrorLimit > 0 && rejectedFor > t.ErrorLimit:
 		return fmt.Sprintf(`has returned errors on %s for %v (%s; if it needs longer to start, run "haobox service `+
-			`set %s --health-grace TIME")`, s.OwnerName, phrase.Duration(t.ErrorLimit), s.Health.Text, configured(s))
+			`set %s --health-grace TIME")`,
+			s.OwnerName, phrase.Duration(t.ErrorLimit), s.Health.Text, shell.Word(configured(s)))
 	case !failing || failingFor < t.Patience:
 		return ""
 	case pending && graceOver:
@@ -367,7 +369,7 @@ func down(s *api.Service, final bool) Verdict {
 		v.Text = "is running on " + s.OwnerName + " without " + cmp.Or(s.Missing, "a part that has failed")
 	}
 	if v.Cause == "" {
-		v.Cause = `"haobox why ` + configured(s) + `" has the reason`
+		v.Cause = `"haobox why ` + shell.Word(configured(s)) + `" has the reason`
 		return v
 	}
 	v.Text += ": " + v.Cause
@@ -377,4 +379,6 @@ func down(s *api.Service, final bool) Verdict {
 // configured returns the name by which commands know a service.
 func configured(s *api.Service) string { return strings.TrimPrefix(s.ConfiguredName(), "service:") }
 
-func seeWhy(s *api.Service) string { return ` ("haobox why ` + configured(s) + `" has details)` }
+func seeWhy(s *api.Service) string {
+	return ` ("haobox why ` + shell.Word(configured(s)) + `" has details)`
+}

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/services/state"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
@@ -231,8 +232,8 @@ func (r *Restore) apply(ctx context.Context) error {
 			err = errors.New(answer.Refusal())
 		}
 		if err != nil {
-			return fmt.Errorf(`the backup is restored, but %s is not disabled (%w): run "haobox service stop %[1]s"`,
-				name, err)
+			return fmt.Errorf(`the backup is restored, but %s is not disabled (%w): run "haobox service stop %s"`,
+				name, err, shell.Word(name))
 		}
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -252,7 +253,8 @@ func unmetDependencies(st *api.Status, old, next *config.Config) (problems []str
 			staysDown := other.State == api.ServiceDisabled || other.State == api.ServiceFailed
 			if staysDown && !slices.Contains(before.Relations(was).Depend, id) {
 				problems = append(problems, fmt.Sprintf(`%s would stop, because it depends on %s, which is %v; `+
-					`run "haobox service start %[2]s" first`, short(top.ID()), short(id), other.State))
+					`run "haobox service start %s" first`,
+					short(top.ID()), short(id), other.State, shell.Word(short(id))))
 			}
 		}
 	}

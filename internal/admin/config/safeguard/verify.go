@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -193,8 +194,8 @@ func (w *watch) assess(now time.Time, st *api.Status) (found assessment) {
 			// forget them. So the verdict is unknown, and not down.
 			return assessment{verdict: configapply.Verdict{Unknown: fmt.Errorf(
 				"%s has failed, and parts of it may still be running: %s; fix that, "+
-					`then run "haobox service start %[1]s"`,
-				short(s.Name), verify.Check(s).Cause)}}
+					`then run "haobox service start %s"`,
+				short(s.Name), verify.Check(s).Cause, shell.Word(short(s.Name)))}}
 		case mustBeVerified && inMaintenance(st, s):
 			return assessment{verdict: configapply.Verdict{
 				Down: short(s.Name), Held: true, Reason: "it was frozen, or maintenance mode was turned on",

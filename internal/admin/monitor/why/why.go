@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
@@ -75,8 +76,8 @@ func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
 		if !configuredService(conf, name) {
 			return a.node(ctx, name)
 		}
-		fmt.Fprintf(a.Env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%[1]s\" shows its history\n",
-			name)
+		fmt.Fprintf(a.Env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%s\" shows its history\n",
+			name, shell.Word(name))
 	}
 	return a.service(ctx, name)
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -221,7 +222,8 @@ func (j job) stopServices(ctx context.Context, action string) error {
 	j.requestForEach(ctx, st, action)
 	running, err = j.checkStoppable(ctx)
 	if err == nil && running != nil {
-		err = fmt.Errorf(`%s did not stop: "haobox why %s" has details`, strings.Join(running, ", "), running[0])
+		err = fmt.Errorf(`%s did not stop: "haobox why %s" has details`,
+			strings.Join(running, ", "), shell.Word(running[0]))
 	}
 	return err
 }

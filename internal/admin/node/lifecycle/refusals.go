@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // CheckMovable fails if a node would leave services running that nobody looks after.
@@ -19,7 +20,8 @@ func CheckMovable(st *api.Status, node string) error {
 	for _, s := range st.Services {
 		runsThere := s.Owner != 0 && s.OwnerName == node
 		if runsThere && s.Flags&api.FlagFrozen != 0 {
-			return fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, status.Short(s.Name), node)
+			return fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %s" first`,
+				status.Short(s.Name), node, shell.Word(status.Short(s.Name)))
 		}
 	}
 	return nil
@@ -35,11 +37,11 @@ func ServicesToStop(st *api.Status) (running []string, err error) {
 		name := status.Short(s.Name)
 		switch {
 		case s.Owner != 0 && s.Flags&api.FlagFrozen != 0:
-			return nil, fmt.Errorf(`%s is frozen, and would keep running: run "haobox service thaw %[1]s" first`,
-				name)
+			return nil, fmt.Errorf(`%s is frozen, and would keep running: run "haobox service thaw %s" first`,
+				name, shell.Word(name))
 		case s.StopFailed():
 			return nil, fmt.Errorf("%s has failed, and part of it may still be running: clean up, "+
-				`then run "haobox service stop %[1]s"`, name)
+				`then run "haobox service stop %s"`, name, shell.Word(name))
 		case s.Owner != 0:
 			running = append(running, name)
 		}

@@ -37,6 +37,7 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -479,7 +480,7 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 		name := status.Short(s.Name)
 		if s.FailedOn(node.ID) {
 			return nil, fmt.Errorf("%s has failed on %s, and part of it may still be running there: clean up, "+
-				`then run "haobox service stop %[1]s"`, name, node.Name)
+				`then run "haobox service stop %s"`, name, node.Name, shell.Word(name))
 		}
 		if s.Owner != node.ID {
 			continue
@@ -494,16 +495,17 @@ func planMoves(drain whatif.Answer, st *api.Status, node *api.Node) (moves []str
 			moves = append(moves, name+" to "+target)
 		case !node.RGManager:
 			return nil, fmt.Errorf("%s may still be running on %s, whose rgmanager does not answer; "+
-				`"haobox why %[1]s" says what to do`, name, node.Name)
+				`"haobox why %s" says what to do`, name, node.Name, shell.Word(name))
 		case frozen:
-			return nil, fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %[1]s" first`, name, node.Name)
+			return nil, fmt.Errorf(`%s is frozen on %s: run "haobox service thaw %s" first`,
+				name, node.Name, shell.Word(name))
 		case st.Locked:
 			return nil, errors.New(`services are locked, so none can move: run "haobox cluster start" first`)
 		case s.State != api.ServiceStarted:
 			return nil, fmt.Errorf("%s is %s on %s: try again when that has finished", name, s.State, node.Name)
 		default:
-			return nil, fmt.Errorf(`no other node can run %s: allow another node ("haobox why %[1]s" has details), `+
-				`or run "haobox service stop %[1]s" first`, name)
+			return nil, fmt.Errorf(`no other node can run %s: allow another node ("haobox why %s" has details), `+
+				`or run "haobox service stop %[2]s" first`, name, shell.Word(name))
 		}
 	}
 	return moves, nil

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // pageSource returns the page as one node sees it. The page is nil after an error.
@@ -314,8 +315,8 @@ func (j job) awaitServices(ctx context.Context, locked ifLocked, r *Result) erro
 	}
 	for _, x := range st.Services {
 		if x.State == api.ServiceDisabled {
-			r.Notes = append(r.Notes, fmt.Sprintf(`%s is disabled: "haobox service start %[1]s" starts it.`,
-				status.Short(x.Name)))
+			r.Notes = append(r.Notes, fmt.Sprintf(`%s is disabled: "haobox service start %s" starts it.`,
+				status.Short(x.Name), shell.Word(status.Short(x.Name))))
 		}
 	}
 	return nil
@@ -343,7 +344,8 @@ func awaitedService(st *api.Status) (what string, err error) {
 		}
 		v := verify.Check(&x)
 		busy = busy || v.Pending()
-		what = fmt.Sprintf(`%s is not fully running (%v); "haobox why %[1]s" shows why`, status.Short(x.Name), x.State)
+		what = fmt.Sprintf(`%s is not fully running (%v); "haobox why %s" shows why`,
+			status.Short(x.Name), x.State, shell.Word(status.Short(x.Name)))
 		if v.State == verify.Unproven || v.State == verify.Unhealthy {
 			what = v.String()
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/drain"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -90,7 +91,8 @@ func standbyError(n *api.Node, r drain.Result, err error) error {
 		staying = append(staying, status.Short(s.Name))
 		if s.FailedOn(n.ID) {
 			return fmt.Errorf(`%s is on standby, but %s has failed there, and part of it may still be running: `+
-				`clean up, then run "haobox service stop %[2]s"`, n.Name, status.Short(s.Name))
+				`clean up, then run "haobox service stop %s"`,
+				n.Name, status.Short(s.Name), shell.Word(status.Short(s.Name)))
 		}
 	}
 	switch {
@@ -98,7 +100,7 @@ func standbyError(n *api.Node, r drain.Result, err error) error {
 		return fmt.Errorf("%s is on standby, but %w", n.Name, err)
 	case staying != nil:
 		return fmt.Errorf("%s is on standby, but no other node can run %s: it stays there until one can; "+
-			`"haobox why %s" has details`, n.Name, strings.Join(staying, ", "), staying[0])
+			`"haobox why %s" has details`, n.Name, strings.Join(staying, ", "), shell.Word(staying[0]))
 	}
 	return err
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -177,7 +178,7 @@ func (h Handlers) ApplyConfig(ctx context.Context, in Application) (change api.C
 	}
 	return change, fmt.Errorf(`version %d is active, but %s does not start: "haobox why %s" says why, `+
 		`and "haobox config undo" rolls the change back`, change.Version, strings.Join(change.NotStarted, ", "),
-		change.NotStarted[0])
+		shell.Word(change.NotStarted[0]))
 }
 
 // applyFile makes a whole file the configuration. The file's config_version says which version it was made from. If
