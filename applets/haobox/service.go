@@ -253,18 +253,23 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 
 func (sc serviceCommands) serviceSet() *cli.Command {
 	var options specOptions
+	add := &cli.BoolFlag{Name: "add", Usage: "keep the addresses, disks, units and scripts that the service has"}
 	drop := options.flag("drop", "TYPE[:NAME]", "remove resources, such as fs or ip:10.0.0.5")
 	return &cli.Command{
 		Name: "set", Usage: "change the resources or settings of a service", ArgsUsage: "NAME [KEY=VALUE...]",
 		Description: "Example: haobox service set shop --ip 10.0.0.6/24\n\n--ip, --fs, --lvm, --unit and --script " +
-			"replace all resources of their kind. --resource changes the\nattributes of one, or adds it. " +
+			"replace all resources of their kind, unless you give --add.\n--resource changes the attributes of " +
+			"one, or adds it. " +
 			"An empty value removes an attribute, --prefer '' all preferences, and\n--depend '' all dependencies. " +
 			"\n\nSettings such as preferences, dependencies, max_restarts and priority need no restart. " +
 			"The command asks before it interrupts the service. If the service then fails to start, " +
 			"the change is rolled back.",
-		Flags: slices.Concat(options.flags(), []cli.Flag{drop},
+		Flags: slices.Concat(options.flags(), []cli.Flag{add, drop},
 			serviceFlags("continue even if a node reports a problem, and do not roll back")),
 		Action: action(1, anyNumber, func(c *cli.Context) error {
+			if c.Bool("add") {
+				options.add("add", "true")
+			}
 			return sc.serviceResult(c)(sc.edit(c, service.Set, options.input(c)))
 		}),
 	}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
@@ -223,6 +224,10 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 	plan, err := o.change(ctx, spec, checkOnly, r.edit)
 	if err != nil {
 		return Result{}, err
+	}
+	if len(spec.displaced) > 0 { // A service that is stopped gets no question, and would lose them unseen.
+		o.Progress(fmt.Sprintf("this replaces %s; to keep what %s has, use --add",
+			strings.Join(spec.displaced, ", "), shortName(s.Name)))
 	}
 	if !plan.Changed || o.Options.Check {
 		result := resultOf(s, plan.Changed)

@@ -183,6 +183,7 @@ func (s *Spec) edit(d definition) error {
 	}
 	// s.lists come from options such as --ip and --fs, and replace all resources of their types. The types are in the
 	// order of a start. --fs stands for both kinds of file systems.
+	s.displaced = nil
 	for _, kinds := range [][]string{{"lvm"}, {"fs", "netfs"}, {"ip"}, {"script"}, {"systemd"}} {
 		wanted := slices.DeleteFunc(slices.Clone(s.lists), func(e *xmldoc.Element) bool {
 			return !slices.Contains(kinds, e.Name)
@@ -190,7 +191,7 @@ func (s *Spec) edit(d definition) error {
 		if len(wanted) == 0 {
 			continue
 		}
-		if err := d.replace(d.uses(kinds...), wanted); err != nil {
+		if err := d.replace(s.replaceable(d, kinds, wanted), wanted); err != nil {
 			return err
 		}
 	}
@@ -217,6 +218,21 @@ func (s *Spec) edit(d definition) error {
 		return err
 	}
 	return s.editPreferences(d)
+}
+
+// replaceable returns the resources of some types that are to become those in wanted, and notes which of them are
+// displaced. With s.adds, it leaves those out instead.
+func (s *Spec) replaceable(d definition, kinds []string, wanted []*xmldoc.Element) (have []*xmldoc.Element) {
+	for _, use := range d.uses(kinds...) {
+		key := keyOf(d.resolve(use))
+		switch {
+		case slices.ContainsFunc(wanted, func(w *xmldoc.Element) bool { return keyOf(w) == key }):
+			have = append(have, use)
+		case !s.adds:
+			have, s.displaced = append(have, use), append(s.displaced, key)
+		}
+	}
+	return have
 }
 
 // refer makes the service use a shared resource, unless it does so already.
@@ -275,8 +291,8 @@ func (d definition) pair(have, wanted []*xmldoc.Element) (partners, unpaired []*
 	return partners, have
 }
 
-// replace turns the existing resources in have into those in wanted. One that stays keeps its name, its other
-// attributes and its children.
+// replace turns the existing resources in have into those in wanted. One that stays keeps its other attributes and
+// its children. It also keeps its name, unless that is the name of a unit which it no longer runs.
 func (d definition) replace(have, wanted []*xmldoc.Element) error {
 	partners, unpaired := d.pair(have, wanted)
 	for _, use := range unpaired {
@@ -292,6 +308,9 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 		old, attrs := d.resolve(partners[i]), slices.Clone(w.Attrs)
 		if w.Name == "systemd" && keyOf(old) == keyOf(w) {
 			continue // "nginx" is "nginx.service".
+		}
+		if w.Name == "systemd" && nameOf(old) == keyOf(old) {
+			attrs = append(attrs, xmldoc.Attr{Name: "name", Value: d.freeName(w.Name, keyOf(w))})
 		}
 		if w.Name == "fs" && old.Get("device") != w.Get("device") {
 			attrs = append(attrs, xmldoc.Attr{Name: "fstype"}) // The empty value removes the old disk's type.

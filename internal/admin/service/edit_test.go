@@ -18,7 +18,7 @@ func specOf(line string) (*Spec, error) {
 	s := new(Spec)
 	take := map[string]func(string) error{
 		"ip": s.Address, "fs": s.FileSystem, "lvm": s.Volume, "unit": s.Unit, "script": s.Script, "drop": s.Drop,
-		"resource": s.Resource, "prefer": s.Prefer, "attr": s.Attribute,
+		"resource": s.Resource, "prefer": s.Prefer, "attr": s.Attribute, "add": parseSwitch(s.Add),
 	}
 	for _, attr := range []string{"url", "command", "text", "grace"} {
 		take[attr] = func(value string) error { return s.Health(attr, value) }
@@ -92,8 +92,16 @@ func TestEdit(t *testing.T) {
 			shop(`<fs name="a" device="/dev/b" mountpoint="/a"><systemd name="u" unit="u.service"/></fs>`)},
 		"an address that stays is kept": {shop(`<ip address="10.0.0.5"/><ip address="10.0.0.6" family="inet"/>`),
 			"set", "ip 10.0.0.6", shop(`<ip address="10.0.0.6" family="inet"/>`)},
-		"add a shared resource": {shared, "add", "resource ip,ref=10.0.0.5", shared + shop(ref)},
-		"it is used only once":  {shared + shop(ref), "set", "resource ip,ref=10.0.0.5", shared + shop(ref)},
+		"another unit brings its name": {shop(`<systemd name="u" unit="u" stop_timeout="5"/>`), "set", "unit w",
+			shop(`<systemd name="w" unit="w" stop_timeout="5"/>`)},
+		"a name of one's own stays": {shop(`<systemd name="app" unit="u"/>`), "set", "unit w",
+			shop(`<systemd name="app" unit="w"/>`)},
+		"more parts": {shop(nested + `<ip address="10.0.0.5"/>`), "set", "add true unit w ip 10.0.0.6 fs /dev/b:/b",
+			shop(nested + `<ip address="10.0.0.5"/><fs name="shop" device="/dev/b" mountpoint="/b" ` +
+				`force_unmount="1"/><ip address="10.0.0.6"/><systemd name="w" unit="w"/>`)},
+		"a part that it has already": {shop(nested), "set", "add true unit u", shop(nested)},
+		"add a shared resource":      {shared, "add", "resource ip,ref=10.0.0.5", shared + shop(ref)},
+		"it is used only once":       {shared + shop(ref), "set", "resource ip,ref=10.0.0.5", shared + shop(ref)},
 		"it must exist": {shared, "add", "resource fs,ref=10.0.0.5",
 			"there is no shared resource fs:10.0.0.5 under <resources>"},
 		"a reference follows": {shared + shop(ref), "set", "ip 10.0.0.6",

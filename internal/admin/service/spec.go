@@ -26,6 +26,8 @@ type Spec struct {
 	attrs []xmldoc.Attr
 	// lists are the resources of options such as --ip and --fs. They replace all resources of their types.
 	lists []*xmldoc.Element
+	// adds says that lists replace nothing.
+	adds bool
 	// resources are those of --resource. Each changes one resource, or adds it.
 	resources []*xmldoc.Element
 	// references each make the service use a shared resource, which is defined under <resources>.
@@ -40,6 +42,8 @@ type Spec struct {
 	intended intended
 	// edited is not an input: each edit stores the service that it has changed here, for the checks that follow.
 	edited definition
+	// displaced is not an input either: it has the keys of the resources that lists have taken out in that edit.
+	displaced []string
 
 	// depend is nil if the dependencies stay as they are, and empty to end them.
 	depend []string
@@ -91,7 +95,7 @@ func (s *Spec) parseSetting(x Setting) error {
 	parse := map[string]func(string) error{
 		"": s.Attribute, "ip": s.Address, "fs": s.FileSystem, "lvm": s.Volume, "unit": s.Unit, "script": s.Script,
 		"resource": s.Resource, "drop": s.Drop, "prefer": s.Prefer, "depend": s.Depend, "open-port": s.OpenPort,
-		"only": parseSwitch(s.Only), "stay": parseSwitch(s.Stay),
+		"only": parseSwitch(s.Only), "stay": parseSwitch(s.Stay), "add": parseSwitch(s.Add),
 		"compare-exclude": s.CompareExclude, "accept-differences": parseSwitch(s.AcceptDifferences),
 	}[x.Option]
 	if parse == nil {
@@ -239,6 +243,9 @@ func (s *Spec) Resource(word string) error {
 	s.resources = append(s.resources, e)
 	return nil
 }
+
+// Add says whether the resources of options such as --unit come beside those that the service has.
+func (s *Spec) Add(on bool) { s.adds = on }
 
 // Drop takes "TYPE" or "TYPE:NAME" of the resources that the service is to lose.
 func (s *Spec) Drop(word string) error {

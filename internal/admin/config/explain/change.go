@@ -1,6 +1,7 @@
 package explain
 
 import (
+	"cmp"
 	"fmt"
 	"reflect"
 	"slices"
@@ -125,10 +126,24 @@ func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) 
 		return nil
 	}
 	starts := calls(resource.CondStart, "start", after)
-	restarted := slices.DeleteFunc(slices.Clone(stops), func(id string) bool { return !slices.Contains(starts, id) })
-	gone := slices.DeleteFunc(stops, func(id string) bool { return slices.Contains(starts, id) })
+	var restarted, gone, removed []string
+	for _, x := range stops {
+		if slices.ContainsFunc(starts, func(y *resource.Node) bool { return isSame(x, y) }) {
+			restarted = append(restarted, x.ID())
+			continue
+		}
+		gone = append(gone, x.ID())
+		stays := false // It may be in a subtree that is not started.
+		after.All(func(y *resource.Node) { stays = stays || isSame(x, y) })
+		if !stays {
+			removed = append(removed, cmp.Or(subjectOf(x), x.ID()))
+		}
+	}
 	if len(gone) > 0 {
 		out = append(out, fmt.Sprintf("this stops %s in %s%s", strings.Join(gone, ", "), n.ID(), suffix))
+	}
+	if len(removed) > 0 {
+		out = append(out, fmt.Sprintf("this removes %s from %s", strings.Join(removed, ", "), n.ID()))
 	}
 	if len(restarted) > 0 {
 		out = append(out, fmt.Sprintf("this restarts %s in %s%s", strings.Join(restarted, ", "), n.ID(), suffix))
@@ -142,13 +157,33 @@ func resourceChanges(old *resource.Set, n, after *resource.Node, suffix string) 
 	return out
 }
 
-// calls returns the IDs of the resources whose agents an operation on n would call with an action. It runs nothing,
-// and leaves out the service itself.
-func calls(op resource.Op, action string, n *resource.Node) (ids []string) {
+// subjectOf returns what a resource runs or mounts, such as "unit nginx". That is the first part of its summary, or ""
+// if it has none.
+func subjectOf(n *resource.Node) string {
+	parts := n.Traits().Summary
+	if len(parts) == 0 || n.Get(parts[0].Param) == "" {
+		return ""
+	}
+	value := strings.TrimSuffix(n.Get(parts[0].Param), ".service") // A unit has two spellings.
+	return fmt.Sprintf(parts[0].Format, config.RedactValue("", parts[0].Param, value))
+}
+
+// isSame reports whether a resource is the same thing to its users after a change. Its name decides only if its
+// subject cannot: a resource that keeps its name and gets another unit does not restart the old one.
+func isSame(old, now *resource.Node) bool {
+	if subjectOf(old) == "" || subjectOf(now) == "" {
+		return old.ID() == now.ID()
+	}
+	return old.Resource.Rule.Type == now.Resource.Rule.Type && subjectOf(old) == subjectOf(now)
+}
+
+// calls returns the resources whose agents an operation on n would call with an action. It runs nothing, and leaves
+// out the service itself.
+func calls(op resource.Op, action string, n *resource.Node) (all []*resource.Node) {
 	for _, c := range dryRun(op, n) {
 		if c.Action == action && c.Node.Resource.Rule.Type != "service" {
-			ids = append(ids, c.Node.ID())
+			all = append(all, c.Node)
 		}
 	}
-	return ids
+	return all
 }
