@@ -458,7 +458,11 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 		p.addProblem(level, kind, n.Name, text, remedy)
 	}
 	noRGManager := f.RGManager == nil && !f.sketch && !n.RGManager
+	beingFenced := p.Quorate && f.fenceState(n.Name) == api.NodeVictim && !f.fencingIsStuck(n.Name)
 	switch {
+	case !n.Online && beingFenced:
+		report(api.LevelBad, KindNodeOffline, n.Name+" is offline", "its services move when it has been fenced")
+		return worst
 	case !n.Online:
 		report(api.LevelBad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
 		return worst
