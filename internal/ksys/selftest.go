@@ -5,6 +5,7 @@ package ksys
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -83,7 +84,10 @@ func (r SelfTestReport) Table() string {
 }
 
 // JSON is the report as one document with a line end.
-func (r SelfTestReport) JSON() []byte { return document(r) }
+func (r SelfTestReport) JSON() []byte {
+	b, _ := json.MarshalIndent(r, "", "  ") // Plain data cannot fail.
+	return append(b, '\n')
+}
 
 // ExitCode is the exit status of ksysstatus.
 func (r SelfTestReport) ExitCode() int { return Report{Result: r.Result}.ExitCode() }

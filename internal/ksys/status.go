@@ -458,9 +458,7 @@ func (ck *checker) checkFlag() Check {
 }
 
 // JSON is the report as one document with a line end.
-func (r Report) JSON() []byte { return document(r) }
-
-func document[R Report | SelfTestReport](r R) []byte {
+func (r Report) JSON() []byte {
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		panic(err) // plain data

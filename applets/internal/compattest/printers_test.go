@@ -104,8 +104,9 @@ var printers = map[string][]string{
 	"fencetools.historyLine": {"fence_history"},
 	"rgtools.clustatJSON":    {"clustat"},
 
-	"ksys.Report.JSON":    {"ksysstatus"},
-	"ksys.Script.Explain": {"the KSYS scripts with --explain"},
+	"ksys.Report.JSON":         {"ksysstatus"},
+	"ksys.SelfTestReport.JSON": {"ksysstatus --selftest"},
+	"ksys.Script.Explain":      {"the KSYS scripts with --explain"},
 	"ksyssetup.sequence.report": {
 		"phaksyssetup", "phaksyssetup remove", "phaksyssetup fix-type", "phaksyssetup verify",
 	},

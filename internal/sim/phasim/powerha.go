@@ -19,18 +19,18 @@ import (
 // configures them.
 type Settings struct {
 	// Interval is the pause between two calls of the long-running monitor.
-	Interval time.Duration
+	Interval time.Duration `json:"interval"`
 	// Stabilization is how long the application gets to come up, and the pause before it is first monitored.
-	Stabilization time.Duration
+	Stabilization time.Duration `json:"stabilization"`
 	// RestartCount is how often the application is restarted on a node before the group moves.
-	RestartCount int
+	RestartCount int `json:"restart_count"`
 	// Background says that PowerHA does not wait for the start script, and ignores its exit status.
-	Background bool
+	Background bool `json:"background"`
 	// Repeat is the pause between two calls of the startup monitor within the
 	// stabilization interval. An assumption.
-	Repeat time.Duration
+	Repeat time.Duration `json:"repeat"`
 	// Detect is how long a dead node goes unnoticed. An assumption.
-	Detect time.Duration
+	Detect time.Duration `json:"detect"`
 }
 
 // DefaultSettings returns the settings that give the restart interval of 198 s in IBM's paper on KSYS with PowerHA.
@@ -56,30 +56,32 @@ func (s Settings) RestartInterval() time.Duration {
 //
 // Its fields are exported because it is saved with the World.
 type PowerHA struct {
-	Settings Settings
+	Settings Settings `json:"settings"`
 	// Nodes in the order of the resource group's list, and those that PowerHA takes for members.
-	Nodes, Members []string
+	Nodes   []string `json:"nodes"`
+	Members []string `json:"members"`
 	// Epoch counts the group's placements.
-	Epoch int
+	Epoch int `json:"epoch"`
 
-	State groupState
+	State groupState `json:"state"`
 	// Node has the group, or is acquiring or releasing it, or shows its ERROR.
-	Node string
+	Node string `json:"node"`
 	// Each script and each timer gets the next of IDs. Awaited and Timer are the ones whose events count, if any.
-	IDs, Timer int
-	Awaited    RunScript
-	Deadline   int64 // the end of the stabilization interval
+	IDs      int       `json:"ids"`
+	Timer    int       `json:"timer"`
+	Awaited  RunScript `json:"awaited"`
+	Deadline int64     `json:"deadline"` // the end of the stabilization interval
 	// Restarts counts the restarts on this node. It returns to 0 after RestartInterval has passed since StableSince,
 	// which is when the group came online or its monitor last failed.
-	Restarts    int
-	StableSince int64
+	Restarts    int   `json:"restarts"`
+	StableSince int64 `json:"stable_since"`
 	// Tried are the nodes that have released the group since it was last online.
-	Tried []string
+	Tried []string `json:"tried"`
 	// After its release, the group goes to Target, or to the next node if that is "". With Halt, it goes offline.
-	Target string
-	Halt   bool
+	Target string `json:"target"`
+	Halt   bool   `json:"halt"`
 	// Parked says that a node that joins does not take the group: an operator has taken it offline, or a stop failed.
-	Parked bool
+	Parked bool `json:"parked"`
 }
 
 type groupState int
@@ -127,18 +129,19 @@ const (
 
 // Event is something that PowerHA learns at a time.
 type Event struct {
-	At       int64
-	Kind     EventKind
-	Node     string
-	ID, Code int
+	At   int64     `json:"at"`
+	Kind EventKind `json:"kind"`
+	Node string    `json:"node"`
+	ID   int       `json:"id"`
+	Code int       `json:"code"`
 }
 
 // RunScript runs a script on a node. It is killed after Limit, unless that is 0.
 type RunScript struct {
-	ID     int
-	Node   string
-	Script string
-	Limit  time.Duration
+	ID     int           `json:"id"`
+	Node   string        `json:"node"`
+	Script string        `json:"script"`
+	Limit  time.Duration `json:"limit"`
 }
 
 // Actions are what to do after an event. A part whose ID is 0 is absent.

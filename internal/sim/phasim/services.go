@@ -147,7 +147,8 @@ func (w *World) clmgrServices(action string, nodes []*Node, attrs []Attr) Answer
 
 // clmgrNode is "clmgr online node" or "clmgr offline node". Without a name, it is about the node n that runs it.
 func (w *World) clmgrNode(n *Node, action, name string, attrs []Attr) Answer {
-	switch n = w.member(cmp.Or(name, n.label())); {
+	n = w.member(cmp.Or(name, n.label()))
+	switch {
 	case n == nil:
 		return notFound(name)
 	case !n.reachable():
