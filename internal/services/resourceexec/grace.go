@@ -10,6 +10,8 @@ import (
 	"io/fs"
 	"log/slog"
 	"net/url"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -43,8 +45,8 @@ func (r *Runner) runWithGrace(ctx context.Context, j Job) Result {
 	res := r.runOnce(ctx, j)
 	if j.Action == "start" && res.Exit == agents.OK {
 		s := r.newStart()
-		// The scan of /proc that hasProcesses may make would slow a wave of starts down.
-		s.HadProcesses = r.goesByProcesses(j) && len(r.subject(j).CgroupMembers()) > 0
+		// The first check would be too late for a server that dies at once.
+		s.HadProcesses = r.hasProcesses(j, false)
 		r.saveStart(j, s)
 		res.Report.Starting = true
 	}
@@ -122,11 +124,31 @@ func (r *Runner) hasProcesses(j Job, before bool) bool {
 	if len(r.subject(j).CgroupMembers()) > 0 {
 		return true
 	}
-	all, err := r.Processes()
+	all, err := r.search.after(r.Processes)
 	if err != nil {
 		return before
 	}
 	return len(all[j.Type+":"+j.Name]) > 0
+}
+
+// sharedSearch lets a wave of starts share its scans of /proc, which it needs without control groups.
+type sharedSearch struct {
+	begun atomic.Int64 // counts the scans
+
+	mu    sync.Mutex
+	found map[string][]int
+	err   error
+}
+
+// after returns the result of a scan that has begun during this call. The map must not be changed.
+func (s *sharedSearch) after(scan func() (map[string][]int, error)) (map[string][]int, error) {
+	asked := s.begun.Load()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.begun.CompareAndSwap(asked, asked+1) {
+		s.found, s.err = scan()
+	}
+	return s.found, s.err
 }
 
 func (r *Runner) newStart() startRecord {

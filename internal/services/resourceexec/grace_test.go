@@ -29,6 +29,7 @@ func TestRun_Grace(t *testing.T) {
 		"its last process ends":         "process start ended FAILED",
 		"or only cannot be seen":        "process start ended blind STARTING",
 		"while rgmanager is away":       "process start anew ended FAILED",
+		"also without control groups":   "loose start anew ended FAILED",
 		"one that came after the start": "start STARTING process STARTING ended FAILED",
 		"another daemon runs it":        "start STARTING 59s STARTING 1s FAILED",
 		"its unit is down":              "start down FAILED",
@@ -62,6 +63,7 @@ func playGrace(t *testing.T, story string) {
 	members := "/sys/fs/cgroup/rg/" + platform.GroupPrefix + url.PathEscape(group) + "/cgroup.procs"
 	var report resource.Report
 	var scanErr error
+	var found map[string][]int
 	ready, loud := false, false
 	agent := &agents.Agent{Type: "script", Start: agents.DoNothing, Stop: agents.DoNothing, InProcess: agents.Always,
 		Status: func(_ context.Context, c *agents.Call) error {
@@ -73,7 +75,7 @@ func playGrace(t *testing.T, story string) {
 		}}
 	anew := func() *Runner {
 		return &Runner{Env: env, Native: map[string]*agents.Agent{"script": agent},
-			Processes: func() (map[string][]int, error) { return nil, scanErr },
+			Processes: func() (map[string][]int, error) { return found, scanErr },
 			Log:       func(_ Job, level slog.Level, _ string) { loud = loud || level > slog.LevelWarn }}
 	}
 	r := anew()
@@ -85,7 +87,8 @@ func playGrace(t *testing.T, story string) {
 		"stop":      func() { run("stop") },
 		"anew":      func() { r = anew() },
 		"process":   func() { write(members, "77\n") },
-		"ended":     func() { write(members, "") },
+		"ended":     func() { write(members, ""); found = nil },
+		"loose":     func() { found = map[string][]int{"script:x": {77}} },
 		"full":      func() { write(startsDir, "") },
 		"blind":     func() { scanErr = errors.New("too many open files") },
 		"ready":     func() { ready = true },

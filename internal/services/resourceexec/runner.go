@@ -289,6 +289,7 @@ type Runner struct {
 	lookedUpAt sync.Map // by file name: the time.Time when the file was last found missing, or to be ours
 	starts     sync.Map // by the name of its file: the startRecord of a resource
 	scanner    agents.ProcessScanner
+	search     sharedSearch
 }
 
 func (r *Runner) log(j Job, level slog.Level, format string, args ...any) {
