@@ -81,6 +81,10 @@ func TestRun_StopTimeout(t *testing.T) {
 		write("/sys/fs/cgroup/rg/"+platform.GroupPrefix+url.PathEscape(group)+"/cgroup.procs", "77\n")
 		act := func(ctx context.Context, c *agents.Call) error {
 			for second := range int(takes / s) {
+				// The watcher looks at whole seconds, and must not find a file that is being written.
+				if err := c.Sleep(ctx, s/2); err != nil {
+					return err
+				}
 				switch bytes := tc.rate * second; {
 				case second < tc.busy && tc.counter == process:
 					const others = "rchar: 0\nwchar: 0\nsyscr: 0\nsyscw: 0\nread_bytes: 0\n"
@@ -88,7 +92,7 @@ func TestRun_StopTimeout(t *testing.T) {
 				case second < tc.busy:
 					write(tc.counter, fmt.Sprintf("0 0 0 0 0 0 %d 0 0 0 0\n", bytes/512))
 				}
-				if err := c.Sleep(ctx, s); err != nil {
+				if err := c.Sleep(ctx, s/2); err != nil {
 					return err
 				}
 			}
