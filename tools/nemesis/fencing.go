@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -129,6 +130,24 @@ func (p plan) mustReturn(node, power string) bool {
 	_, found := p.onlyFailure()
 	logoffs := logoffsOf(node, power)
 	return found && p.has(outlives) && logoffs > 0 && logoffs == strings.Count(power, " logoff")
+}
+
+// awaitFlags waits until a pair has tested its flag guests, as it does after each boot and fencing. Until then it takes
+// turns, so that rounds in quick succession would never try the flags. LAB_NO_FLAGS=1 is for the turns.
+func (r *round) awaitFlags() {
+	if r.shape.count != 2 || r.shape.qdisk || os.Getenv("LAB_NO_FLAGS") != "" {
+		return
+	}
+	err := r.until(r.limit, func() error {
+		out, _ := r.lab.ask(r.console(), commandLimit, "haobox status --json") // It fails for any problem.
+		if !strings.Contains(out, `"race_way": "flags"`) {
+			return errors.New("the flag guests are not in use")
+		}
+		return nil
+	})
+	if err != nil {
+		r.notes = append(r.notes, err.Error())
+	}
 }
 
 // oneWinner checks z/VM's log of a round: the failure of one node must not get all of them logged off.

@@ -235,6 +235,7 @@ func (r *round) playApplications() error {
 	if err := r.arrange(); err != nil {
 		return fmt.Errorf("beforehand %w", err)
 	}
+	r.awaitFlags()
 	r.lab.remove("n?/expendable") // These files mark the doomed nodes, and there are none yet.
 	begin := logMarks{
 		watch: len(r.lab.read("watch.log")), power: len(r.lab.read("power.log")),
