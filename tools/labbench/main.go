@@ -21,6 +21,7 @@
 //	disk     that logoff in the manual's cluster, which has a quorum disk; of the
 //	         disk's master, and of the other node
 //	panic    as crash, but z/VM reports a failure condition; with both tokens
+//	hang     as crash, with a token of 10 s, five functions and no flag guests
 //	cpu      processor time of 100 and of 1,000 addresses, checked every 10 s
 //	memory   resident memory of rgmanager with 100 services
 //

@@ -31,7 +31,7 @@ const (
 )
 
 var caseNames = []string{
-	"kill", "move", "address", "crash", "logoff", "zvm", "pause", "disk", "panic", "cpu", "memory",
+	"kill", "move", "address", "crash", "logoff", "zvm", "pause", "disk", "panic", "hang", "cpu", "memory",
 }
 
 // peers are those that are compared, each with the method that measures it.
@@ -275,6 +275,7 @@ func (l *lab) losses(ctx context.Context, start func(race string) error) error {
 		{"disk", "", manualToken, generous}, // without the disk; for haobox see diskLoss
 		{"panic-1s", "", shortToken, generous},
 		{"panic-10s", "", longToken, generous},
+		{"hang", "", longToken, fiveFunctions},
 		{"crash-cman", "none", cmanConsensus, generous},
 	} {
 		byDiskLoss := c.name == "disk" && l.Peer == haobox

@@ -509,7 +509,7 @@ func (l *lab) crash(ctx context.Context, name, url string) (from, ring time.Time
 	}
 	from = time.Now()
 	switch caseOf(name) {
-	case "crash": // z/VM notices nothing.
+	case "crash", "hang": // z/VM notices nothing.
 		n.off()
 	case "panic": // z/VM reports the failure.
 		n.off()
