@@ -184,6 +184,9 @@ func decodeOperations(files platform.FS) (all []Operation, err error) {
 // KeyOperation is the kind of operation that changes the cluster's key.
 const KeyOperation = "key"
 
+// KeysChangingError is the refusal of CheckKeys while the change is running, so that it may end without a person.
+type KeysChangingError struct{ error }
+
 // CheckKeys fails while the members may have different key files. A corosync that read its file now would be cut off.
 // A damaged record counts as a missing one, because a refusal would last until the next operation rewrites the file.
 func CheckKeys(files platform.FS, cluster string) error {
@@ -196,9 +199,14 @@ func CheckKeys(files platform.FS, cluster string) error {
 	}
 	for _, o := range all {
 		pastNoReturn := o.Committed && o.Unfinished()
-		if o.Kind == KeyOperation && pastNoReturn {
-			return fmt.Errorf("the nodes may have different keys, because %s; %s", o.Describe(), o.Remedy())
+		if o.Kind != KeyOperation || !pastNoReturn {
+			continue
 		}
+		err := fmt.Errorf("the nodes may have different keys, because %s; %s", o.Describe(), o.Remedy())
+		if o.State == OperationRunning {
+			return KeysChangingError{err}
+		}
+		return err
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ package safeguard
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -46,7 +47,7 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c configapply.Can
 		}
 	}
 	// This fails while an unfinished change of the cluster key may have left the nodes with different keys.
-	if err := api.CheckKeys(env.FS, c.New.Name); err != nil {
+	if err := awaitKeys(ctx, env, c.New.Name); err != nil {
 		f.Problems = append(f.Problems, err.Error())
 	}
 	if f.Problems == nil || c.Force {
@@ -276,4 +277,17 @@ func stranded(old, next *config.Config) (problems []string) {
 		}
 	}
 	return problems
+}
+
+// awaitKeys is api.CheckKeys, but waits for a change of the key that is running. A cluster makes its first key by
+// itself, just when the script that has started it goes on to add a service.
+func awaitKeys(ctx context.Context, env platform.Env, cluster string) (err error) {
+	const pause, limit = 200 * time.Millisecond, 20 * time.Second // Our choice: such a change takes seconds.
+	for range platform.Poll(ctx, env.Clock, pause, limit) {
+		err = api.CheckKeys(env.FS, cluster)
+		if !errors.As(err, new(api.KeysChangingError)) {
+			break
+		}
+	}
+	return err
 }
