@@ -279,6 +279,14 @@ exec %[2]s.server $1
 
 	kill(server)
 	m.logged("Recovering failed service service:web")
+	// A start that was still running at the end of the test would leave its processes behind.
+	l.eventually("the service runs again", func() error {
+		if j := l.journal("web"); len(j) < 3 {
+			return errShort(j)
+		}
+		return nil
+	})
+	m.in("web", api.ServiceStarted, 1)
 }
 
 // TestRestart_CannotWork: a restart that could not work is refused, and the service goes on.
