@@ -132,8 +132,8 @@ func (p plan) mustReturn(node, power string) bool {
 	return found && p.has(outlives) && logoffs > 0 && logoffs == strings.Count(power, " logoff")
 }
 
-// awaitFlags waits until a pair has tested its flag guests, as it does after each boot and fencing. Until then it takes
-// turns, so that rounds in quick succession would never try the flags. LAB_NO_FLAGS=1 is for the turns.
+// awaitFlags waits until a pair has tested its flag guests, as it does after each boot and fencing. Until then it
+// takes turns, so that rounds in quick succession would never try the flags. LAB_NO_FLAGS=1 is for the turns.
 func (r *round) awaitFlags() {
 	if r.shape.count != 2 || r.shape.qdisk || os.Getenv("LAB_NO_FLAGS") != "" {
 		return
