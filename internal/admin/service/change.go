@@ -1,4 +1,4 @@
-// This file adds, changes and removes services. Each command has the nodes check its edit before anything stops, so an
+// This file adds and removes services. Each command has the nodes check its edit before anything stops, so an
 // edit function may run several times, each time on a fresh copy of cluster.conf. To "prove" a service is to poll the
 // status until that shows it running. A "trial" runs a new service once on each other node.
 //
@@ -11,9 +11,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
@@ -178,114 +176,6 @@ func (o Operator) bringUp(ctx context.Context, id string) (Result, error) {
 		return Result{}, err
 	}
 	return o.proveRunning(ctx, id, anyNode, didChange)
-}
-
-// revision is one call of Set.
-type revision struct {
-	Operator
-	spec *Spec
-	// service is its state at the beginning.
-	service *api.Service
-	// edited is the service as the last edit has left it.
-	edited definition
-}
-
-func (r *revision) edit(doc *xmldoc.Document) error {
-	d, err := find(doc, r.service.Name)
-	if err != nil {
-		return err
-	}
-	err = r.spec.edit(d)
-	r.edited = d
-	return err
-}
-
-// Set changes a service. If that interrupts it, Set asks first. A service that ran runs afterwards, with its old
-// settings if it does not start with the new ones. One that was stopped stays so.
-func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
-	spec, err := parseSpec(in.Settings)
-	if err != nil {
-		return Result{}, err
-	}
-	if spec.IsEmpty() {
-		return Result{}, rpc.Errorf(rpc.Invalid,
-			"specify what to change, such as --ip 10.0.0.6/24; see 'haobox service set --help'")
-	}
-	spec.resolveAliases(h.Node.Env.FS)
-	o := h.editor(ctx, in)
-	st, s, err := o.serviceStatus(ctx, in.Service)
-	if err == nil {
-		s, err = o.settle(ctx, s.Name)
-	}
-	if err != nil {
-		return Result{}, err
-	}
-	r := &revision{Operator: o, spec: spec, service: s}
-	plan, err := o.change(ctx, spec, checkOnly, r.edit)
-	if err != nil {
-		return Result{}, err
-	}
-	if len(spec.displaced) > 0 { // A service that is stopped gets no question, and would lose them unseen.
-		o.Progress(fmt.Sprintf("this replaces %s; to keep what %s has, use --add",
-			strings.Join(spec.displaced, ", "), shortName(s.Name)))
-	}
-	if !plan.Changed || o.Options.Check {
-		result := resultOf(s, plan.Changed)
-		result.Change = &plan
-		return result, nil
-	}
-	if len(plan.Interruptions) > 0 {
-		if err := hindrance(st, s, withStart); err != nil {
-			return Result{}, err
-		}
-		if err := o.Confirm("Change "+shortName(s.Name)+"?", plan.Interruptions...); err != nil {
-			return Result{}, err
-		}
-	}
-	// These are the ports that the service had before the change.
-	before := slices.AppendSeq(learnedPorts(st, s.Name), maps.Keys(reportsOn(st, s.Name)))
-	// A change can repair an unhealthy service only if it restarts something, or changes the health check.
-	mayRepair := plan.Interruptions != nil || spec.health != nil
-	result, change, err := r.carryOutWithPorts(ctx, mayRepair, before)
-	mayChangePorts := mayRepair || spec.choosesPorts()
-	if err == nil && mayChangePorts {
-		err = o.offerPorts(ctx, r.edited, spec, before, &result)
-	}
-	change.Interruptions = plan.Interruptions
-	result.Change = &change
-	return result, err
-}
-
-// carryOut makes the change, and waits for the service. If the service served before and does not with the change, the
-// cluster rolls the change back. If it did not serve before, carryOut waits for its health only with mayRepair, which
-// says that the change could have fixed it.
-func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result, change api.Change, err error) {
-	change, err = r.change(ctx, r.spec, applyChange, r.edit)
-	if err != nil {
-		return Result{}, change, err
-	}
-	was, wait := r.service, r.settle
-	served := was.Unhealthy() == "" && was.Unproven() == "" // Its health was neither failing nor undecided.
-	mustServe := mayRepair || served
-	if was.Up() && mustServe {
-		wait = r.proveStarted
-	}
-	now, err := wait(ctx, was.Name)
-	if err != nil {
-		return Result{}, change, err
-	}
-	// spec.health is nil unless the command has an option for the health check.
-	checkRemoved := now.Health.Check == "" && r.spec.health != nil
-	notRepaired := mayRepair && now.Health.State == api.HealthFailing
-	stoppedListening := was.Health.State == api.HealthPassing && now.Health.State == api.HealthUnknown
-	switch {
-	case notRepaired && !checkRemoved:
-		return Result{}, change, fmt.Errorf("the change is active, but %w", unhealthy(now, ""))
-	case stoppedListening && r.spec.health == nil:
-		r.Progress("warning: " + shortName(now.Name) +
-			` no longer listens on any port; "haobox config undo" rolls the change back`)
-	}
-	return resultOf(now, didChange), change, nil
 }
 
 // Remove asks, stops a service, and takes it out of the configuration. A service that cannot be stopped stays in it.
