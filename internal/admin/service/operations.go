@@ -149,6 +149,8 @@ func (in PostgresAddition) Recipient() string { return in.Node }
 // Removal is the input of Remove.
 type Removal struct {
 	Name
+	// DataTo is the node that gets the data of the service on its own disk, and runs its units from then on.
+	DataTo string `json:"data_to,omitempty"`
 	clusterops.ChangeOptions
 	clusterops.Waiting
 }

@@ -1,0 +1,22 @@
+package haobox
+
+import (
+	"github.com/urfave/cli/v2"
+
+	"github.com/haobox/haobox/internal/admin/service"
+)
+
+// serviceRemove is "haobox service remove".
+func (sc serviceCommands) serviceRemove() *cli.Command {
+	return &cli.Command{
+		Name: "remove", Usage: "stop a service, and remove it from the cluster", ArgsUsage: "NAME",
+		Description: "Its data stays on disk, and its units stay disabled. If the service promotes a clone, " +
+			"the clone is removed too.",
+		Flags: append(serviceFlags("remove the service even if it cannot be stopped"), dryRunFlag()),
+		Action: action(1, 1, func(c *cli.Context) error {
+			return sc.serviceResult(c)(call(c, sc.connection, service.Remove, service.Removal{
+				Name: serviceName(c), ChangeOptions: changeOptions(c), Waiting: waiting(c),
+			}))
+		}),
+	}
+}
