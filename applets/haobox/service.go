@@ -72,7 +72,7 @@ func (sc serviceCommands) service() *cli.Command {
 				Action:    sc.place(service.Move),
 			}),
 			sc.serviceFreeze(), sc.serviceThaw(), sc.serviceRefresh(),
-			sc.promote(), sc.serviceSet(),
+			sc.promote(), sc.serviceSet(), sc.serviceGrow(),
 			sc.serviceRemove(),
 		},
 	}

@@ -9,13 +9,13 @@ package statuspage
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
@@ -81,20 +81,11 @@ func (c Instance) Lag() string {
 	if c.Follower == nil {
 		return ""
 	}
-	text := "lag " + size(c.Follower.Lag)
+	text := "lag " + phrase.Size(c.Follower.Lag)
 	if c.Follower.Backlog > 0 {
-		text += ", " + size(c.Follower.Backlog) + " to replay"
+		text += ", " + phrase.Size(c.Follower.Backlog) + " to replay"
 	}
 	return text
-}
-
-// size formats a number of bytes. It moves to the next unit only from 10 of those on, so that two digits are left.
-func size(bytes uint64) string {
-	unit := 0
-	for ; bytes >= 10<<10 && unit < 4; unit++ {
-		bytes >>= 10
-	}
-	return fmt.Sprint(bytes, " ", [...]string{"B", "KiB", "MiB", "GiB", "TiB"}[unit])
 }
 
 // String returns "n2 synchronous standby (lag 0 B)" and the like.

@@ -88,6 +88,7 @@ var printers = map[string][]string{
 		"security trust sync", "security trust wipe"),
 	"haobox.serviceCommands.listServices": haobox("service list"),
 	"haobox.serviceCommands.refreshAll":   haobox("service refresh"),
+	"haobox.serviceCommands.serviceGrow":  haobox("service grow"),
 	"haobox.serviceCommands.showService":  haobox("service show"),
 	"haobox.setupCommands.runInvite":      haobox("node invite"),
 	"haobox.setupCommands.runInit":        haobox("init"),

@@ -84,6 +84,7 @@ func Table(node clusterops.Local) rpc.Table {
 		service.ProposeCheck.Handle(services.ProposeCheck),
 		service.Set.Handle(services.Set),
 		service.Remove.Handle(services.Remove),
+		service.Grow.Handle(services.Grow),
 
 		// The configuration
 		clusterops.GetConfig.Handle(general.GetConfig),
@@ -230,6 +231,9 @@ func Table(node clusterops.Local) rpc.Table {
 		appdata.Inspect.Handle(data.Inspect),
 		appdata.Copy.Handle(data.Copy),
 		appdata.Record.Handle(data.Record),
+		service.GetLayout.Handle(services.GetLayout),
+		service.RescanDisks.Handle(services.RescanDisks),
+		service.GrowMounted.Handle(services.GrowMounted),
 
 		// Other questions between members
 		peer.GetCredentials.Handle(peer.Host{Env: node.Env}.Credentials),

@@ -53,6 +53,8 @@ var situations = []struct {
 		{"service.promote", webToN2, "service promote web n2", "promote?name=web&node=n2", "promote"},
 		{"service.add", `{"service":"new"}`, "service add new", "", "its resources"},
 		{"service.set", onWeb, "service set web", "", "what to change"},
+		{"service.grow", onWeb, "service grow web", "", "no file system"},
+		{"service.grow", `{"service":"web","size":"odd"}`, "", "", "not a size"},
 		{"config.apply", `{"xml":FILE,"base":7}`, "", "", "changed"},
 		{"config.store", `{"xml":FILE}`, "", "", "not stopped"},
 		{"attribute.set", `{"name":"a","node":"n9","value":"1"}`, "node attribute set --node n9 a 1", "",

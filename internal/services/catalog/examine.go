@@ -73,8 +73,10 @@ func examineOCF(_ context.Context, x agents.Examination) (string, error) {
 }
 
 func examineLVM(ctx context.Context, x agents.Examination) (string, error) {
-	_, err := storage.ExamineLVM(ctx, x.Env, x.Machine, x.Resource.Params, x.Resource.Nodes)
-	return "", err
+	if _, err := storage.ExamineLVM(ctx, x.Env, x.Machine, x.Resource.Params, x.Resource.Nodes); err != nil {
+		return "", err
+	}
+	return "", storage.CheckGroupSize(ctx, x.Env, x.Call.Param("vg_name"))
 }
 
 func examineMount(ctx context.Context, x agents.Examination) (string, error) {

@@ -39,3 +39,12 @@ func Clauses(texts []string) string {
 	}
 	return strings.Join(texts, "; ")
 }
+
+// Size formats a number of bytes. It moves to the next unit only from 10 of those on, so that two digits are left.
+func Size(bytes uint64) string {
+	unit := 0
+	for ; bytes >= 10<<10 && unit < 4; unit++ {
+		bytes >>= 10
+	}
+	return fmt.Sprint(bytes, " ", [...]string{"B", "KiB", "MiB", "GiB", "TiB"}[unit])
+}

@@ -140,5 +140,5 @@ func examineContent(ctx context.Context, c *agents.Call, kind, device string) (u
 	case !typeFits:
 		return "", fmt.Errorf("%s holds %s, not %s; correct fstype", device, have, want)
 	}
-	return tags["UUID"], nil
+	return tags["UUID"], checkHoldsFileSystem(ctx, c, device)
 }
