@@ -217,8 +217,8 @@ func (sc serviceCommands) serviceAdd() *cli.Command {
 		Name: "add", Usage: "add a service, and wait until it is running",
 		ArgsUsage: "NAME [KEY=VALUE...]",
 		Description: "Example: haobox service add shop --ip 10.0.0.5/24 --fs LABEL=shop:/var/www/html --unit " +
-			"nginx\n\nNothing changes unless all nodes can run the service. Its units are stopped and disabled at " +
-			"boot on all nodes, because the cluster starts them from now on. If the service fails to start, " +
+			"nginx\n\nNothing changes unless all nodes can run the service. Its units are stopped on all nodes, " +
+			"and from then on systemd starts them only where the service runs. If the service fails to start, " +
 			"they are restored. The service then moves to each other node that may run it, and back, to prove that " +
 			"it works there.\n\nIf a mount point has files and its disk is empty, " +
 			"the command offers to copy them. Run it on the node that has the data." +

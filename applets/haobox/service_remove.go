@@ -10,7 +10,7 @@ import (
 func (sc serviceCommands) serviceRemove() *cli.Command {
 	return &cli.Command{
 		Name: "remove", Usage: "stop a service, and remove it from the cluster", ArgsUsage: "NAME",
-		Description: "Its data stays on disk, and its units stay disabled. If the service promotes a clone, " +
+		Description: "Its data stays on disk, and any node can start its units again. If the service promotes a clone, " +
 			"the clone is removed too.",
 		Flags: append(serviceFlags("remove the service even if it cannot be stopped"), dryRunFlag()),
 		Action: action(1, 1, func(c *cli.Context) error {

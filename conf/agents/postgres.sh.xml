@@ -81,7 +81,7 @@
       <content type="string"/>
     </parameter>
     <parameter name="systemd_unit" reconfig="1">
-      <longdesc lang="en">The unit that would start this server outside the cluster, if it is not the package's usual one for this data directory. "haobox service add" learns it from the running server and disables it, and "haobox doctor" reports it if it is enabled again.</longdesc>
+      <longdesc lang="en">The unit that would start this server outside the cluster, if it is not the package's usual one for this data directory. "haobox service add" learns it from the running server, and rgmanager keeps it from starting.</longdesc>
       <shortdesc lang="en">Unit that must not start the server</shortdesc>
       <content type="string" default=""/>
     </parameter>

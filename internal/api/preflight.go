@@ -1,6 +1,6 @@
 // This file has the types of the preflight. Before a new cluster.conf is activated, all members check whether they
-// could run its new and changed resources. The preflight can also "take over" their systemd units: it stops and
-// disables them, so that only the cluster starts them. If the change is rolled back, the units are "given back".
+// could run its new and changed resources. The preflight can also "take over" their systemd units: it guards and
+// stops them, so that only the cluster starts them. If the change is rolled back, the units are "given back".
 
 package api
 
@@ -18,12 +18,10 @@ type PreflightRequest struct {
 	// Compare is "", or the full name of a service. It asks for nothing but the differences between its nodes. Those
 	// that are not accepted yet become the warnings.
 	Compare string `json:"compare,omitempty"`
-	// TakeOver stops the units of those resources and disables them at boot, if no node has found a problem.
+	// TakeOver guards and stops the units of those resources, if no node has found a problem.
 	TakeOver bool `json:"take_over,omitempty"`
-	// KeepEnabled makes TakeOver only stop the units.
-	KeepEnabled bool `json:"keep_enabled,omitempty"`
-	// GiveBack is 0, or a config_version that is not active. It asks for nothing but to start and enable again
-	// the units that TakeOver has stopped and disabled for that version.
+	// GiveBack is 0, or a config_version whose change has ended. It asks for nothing but that the guards match the
+	// configuration in force, and that the units which that lacks run again if TakeOver has stopped them.
 	GiveBack int `json:"give_back,omitempty"`
 	// Force makes a warning of each problem.
 	Force bool `json:"force,omitempty"`

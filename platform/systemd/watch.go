@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/coreos/go-systemd/v22/dbus"
 )
@@ -37,21 +36,6 @@ func Watch(ctx context.Context, changed func(unit string)) error {
 					changed(name)
 				}
 			}
-		}
-	})
-}
-
-// recentStart is how long ago a unit may have begun to start for a change to count as that start. Our choice: signals
-// may be late, but systemd also repeats the state of units that have been running for long.
-const recentStart = 5 * time.Second
-
-// WatchStarts calls changed for each change of a unit, and says whether it has just been started. It may miss some.
-// It returns when ctx is done or the bus is gone.
-func WatchStarts(ctx context.Context, changed func(unit string, started bool)) error {
-	return subscribe(ctx, func() {}, func(_ *conn, u *dbus.PropertiesUpdate) {
-		// This property is when the unit last left the state "inactive", in microseconds since 1970.
-		if began, known := u.Changed["InactiveExitTimestamp"].Value().(uint64); known {
-			changed(u.UnitName, time.Since(time.UnixMicro(int64(began))) < recentStart)
 		}
 	})
 }

@@ -3,6 +3,7 @@
 package install
 
 import (
+	"errors"
 	"path"
 	"path/filepath"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/admin/node/install"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
 )
@@ -74,7 +76,13 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 					`services nor fence without the program: run "haobox node stop" or "haobox node remove" first`,
 					running)
 			}
-			return cmdline.FailAll([]error{target.Uninstall(links)})
+			guarded, _ := unitguard.Lasting.List(target.FS) // Uninstall reports the error.
+			err = target.Uninstall(links)
+			_, notBooted := target.FS.Stat("/run/systemd/system")
+			if len(guarded) > 0 && target.Complete && !target.DryRun && notBooted == nil {
+				err = errors.Join(err, unitguard.Reload(c.Context, env.Runner))
+			}
+			return cmdline.FailAll([]error{err})
 		},
 	}
 }

@@ -7,8 +7,8 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// resolveAliases replaces each alias of a systemd unit in the spec with the unit's real name. The cluster disables a
-// unit when it takes charge of it, and that deletes the unit's aliases, so cluster.conf must not use them.
+// resolveAliases replaces each alias of a systemd unit in the spec with the unit's real name. An alias exists only on
+// the nodes where the unit is enabled.
 func (s *Spec) resolveAliases(files platform.FS) {
 	// lists has the resources from options such as --unit, and resources those from --resource.
 	for _, e := range slices.Concat(s.lists, s.resources) {

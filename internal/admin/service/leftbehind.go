@@ -11,8 +11,8 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// leftBehind returns notes for the user who removes this service. They say what does not return to the way it was
-// before the cluster ran the service: its data stays on the shared storage, and its systemd units stay disabled.
+// leftBehind returns notes for the user who removes this service. Its data stays on the shared storage,
+// and its systemd units stay stopped, but are no longer guarded.
 func (d definition) leftBehind() (lines []string) {
 	mountFirst := ""
 	for _, use := range d.uses(dataTypes()...) {
@@ -23,19 +23,14 @@ func (d definition) leftBehind() (lines []string) {
 			mountFirst = "first mount the data or copy it back, then "
 		}
 	}
-	// A claim is something that only the cluster may start. Its units were disabled, so that no boot starts them.
+	// A claim is something that only the cluster may start.
 	const allNodes = ""
 	for _, c := range rivals.Claims(config.Decode(d.doc).Set(resource.Builtin()), allNodes) {
 		onlyThisService := slices.Equal(c.Services, []string{d.id()})
-		switch {
-		case c.Units == nil || !onlyThisService:
-			continue
-		case c.Own: // The cluster has started the unit itself, and not a server in its place.
-			lines = append(lines, fmt.Sprintf("%s stays stopped and disabled on all nodes, with any socket or timer "+
-				`that starts it; to run it without the cluster, %suse "systemctl enable --now %[1]s" on one node`,
-				c.Units[0], mountFirst))
-		default:
-			lines = append(lines, "the server's own unit ("+strings.Join(c.Units, " or ")+") stays disabled")
+		if c.Units != nil && onlyThisService {
+			lines = append(lines, fmt.Sprintf("%s can start on any node again, and a boot starts it where it is "+
+				`enabled; to run it, %suse "systemctl start" on one node, and "systemctl disable" on the others`,
+				strings.Join(c.Units, " or "), mountFirst))
 		}
 	}
 	return lines

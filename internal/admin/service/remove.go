@@ -64,7 +64,7 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	}
 	if unclean {
 		left = []string{"warning: " + result.Name + " could not be stopped, so its servers may still be running, " +
-			"and its disks may still be mounted; its units stay disabled"}
+			"and its disks may still be mounted"}
 	}
 	if err == nil {
 		o.awaitRelease(ctx, st.Service(name), change.Version)

@@ -14,15 +14,16 @@ import (
 // Package admin/config/safeguard implements them.
 //
 // A "change" brings a new cluster.conf or a new secret into force. A new service may replace units of systemd that run
-// its application outside the cluster. Those units are then "taken over": they are stopped and disabled.
+// its application outside the cluster. Those units are then "taken over": they are guarded and stopped.
 type Safeguards interface {
 	// Preflight tries on the nodes what a change adds or alters. It changes nothing.
 	Preflight(ctx context.Context, env platform.Env, c Candidate) Findings
 	// Forecast says what a change would do to the services now. It changes nothing.
 	Forecast(ctx context.Context, env platform.Env, old, next *config.Config) confchange.Forecast
-	// TakeOver stops and disables the units in Findings.Steps, and returns the steps that are done.
+	// TakeOver guards and stops the units in Findings.Steps, and returns the steps that are done.
 	TakeOver(ctx context.Context, env platform.Env, c Candidate) ([]string, error)
-	// GiveBack undoes on all members what TakeOver has done for a version, and returns the steps that are done.
+	// GiveBack undoes on all members what TakeOver has done for a version, unless the configuration in force has
+	// those units, and brings their guards up to date. It returns the steps that are done.
 	GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error)
 	// Expect returns the services to verify after a change: the running ones that it could take down, and the new ones
 	// with a health check. After an error the list may be incomplete, because an rgmanager is starting or does not
@@ -42,8 +43,6 @@ type Candidate struct {
 	Secret secrets.Change
 	// Data is the user's choice of whose files to use, if the change mounts a shared disk over a folder.
 	Data confchange.DataChoice
-	// KeepEnabled makes TakeOver stop the units without disabling them.
-	KeepEnabled bool
 	// Force makes a warning of each problem.
 	Force bool
 	// Progress, unless it is nil, gets a line for each thing that the preflight waits for.
@@ -56,8 +55,10 @@ type Findings struct {
 	Problems []string
 	// Warnings are no reason to refuse the change.
 	Warnings []string
-	// Steps say which units have to be stopped or disabled first.
+	// Steps say which units have to be stopped first.
 	Steps []string
+	// ChangesGuards says that the change adds or removes units which only the cluster may start.
+	ChangesGuards bool
 	// Added are the new services that get units. After Steps or a copy, the change is rolled back unless they run.
 	Added []Expectation
 	// Handover moves the data of the new services. It may be nil.

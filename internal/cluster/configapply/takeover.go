@@ -1,7 +1,7 @@
 //go:build linux
 
 // This file hands existing applications over to the cluster. When a change adds a service for an application that
-// systemd already runs, a "takeover" stops and disables its units, so that only the cluster starts them. If the
+// systemd already runs, a "takeover" guards and stops its units, so that only the cluster starts them. If the
 // service gets a new disk, the application's files are copied first. If the change is rolled back, the units are given
 // back: they get the state that they had before.
 //
@@ -23,12 +23,9 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 )
 
-// takeOver stops and disables the units that the preflight has found. With c.KeepEnabled, it only stops them.
-// t.Safeguards is not nil here, because only its preflight finds units.
+// takeOver guards and stops the units that the preflight has found. t.Safeguards is not nil here, because only its
+// preflight finds units.
 func (t *transaction) takeOver(ctx context.Context, a *activation, c Candidate) error {
-	if !c.KeepEnabled {
-		t.infof("handing the systemd units over to the cluster")
-	}
 	t.announceTakeover(ctx, a)
 	done, err := t.Safeguards.TakeOver(ctx, t.Env, c)
 	t.note("", done...) // Even with an error, done has the steps that were completed.
@@ -62,16 +59,15 @@ func (t *transaction) checkConsent() error {
 	return errors.New("the change has to copy data, and that was not confirmed")
 }
 
-// copyData stops the applications, and copies their files to the new disks. The units stay enabled meanwhile, so a
-// node that reboots runs its application as before. The end of callerCtx interrupts only the copy, and never an
-// order to the members. t.handover must not be nil.
+// copyData stops the applications, and copies their files to the new disks. The end of callerCtx interrupts only the
+// copy, and never an order to the members. t.handover must not be nil.
 func (t *transaction) copyData(callerCtx context.Context, a *activation, old *config.Config) error {
 	if !t.handover.Copies() {
 		return nil
 	}
 	ctx := context.WithoutCancel(callerCtx)
 	t.announceTakeover(ctx, a)
-	if err := t.stopApplications(ctx, a, Candidate{Old: old, KeepEnabled: true}); err != nil {
+	if err := t.stopApplications(ctx, a, Candidate{Old: old}); err != nil {
 		return err
 	}
 	copying, stop := context.WithCancel(ctx)
@@ -115,6 +111,14 @@ func (t *transaction) giveBack(ctx context.Context) error {
 	return err
 }
 
+// awaitGuards ends a change that adds or removes units. The members bring their guards up to date unasked, but the
+// user's next command may be systemctl. Status reports what is still wrong, so a failure is only a warning.
+func (t *transaction) awaitGuards(ctx context.Context, version int) {
+	if _, err := t.Safeguards.GiveBack(ctx, t.Env, version); err != nil {
+		t.note("warning: ", err.Error())
+	}
+}
+
 // verifyRollback waits until the services run with the old configuration again, and then gives the units back. They
 // stay stopped while a service that has replaced them may still be running. incomplete is the error of the rollback's
 // activation, or nil.
@@ -123,7 +127,7 @@ func (t *transaction) verifyRollback(ctx context.Context, incomplete error) (Ver
 	err := cmp.Or(v.err(), incomplete)
 	newServicesMayRun := v.Unknown != nil || incomplete != nil // In both cases, err is not nil.
 	if t.pending.TakesOver && newServicesMayRun {
-		return v, fmt.Errorf("%w; the units of the new resources stay stopped and disabled", err)
+		return v, fmt.Errorf("%w; the units of the new resources stay stopped", err)
 	}
 	return v, errors.Join(err, t.giveBack(ctx))
 }

@@ -42,8 +42,10 @@ type transaction struct {
 	// Services, Safeguards is set too: the only processes without safeguards are daemons, which only send requests
 	// with Resume, and transact turns those away from such a change.
 	pending Pending
-	// takeovers describe the units to stop or disable. It is nil if there are none.
+	// takeovers describe the units to stop. It is nil if there are none.
 	takeovers []string
+	// changesGuards is Findings.ChangesGuards.
+	changesGuards bool
 	// added are the new services that get such units.
 	added []Expectation
 	// handover copies the data of applications to their new disks. It may be nil.
@@ -120,7 +122,7 @@ func (t *transaction) preflight(ctx context.Context, old, next *config.Config) e
 	})
 	t.outcome.Forecast = t.Safeguards.Forecast(ctx, t.Env, old, next) // The preflight has waited for rgmanager.
 	t.outcome.Problems = f.Problems
-	t.takeovers, t.added, t.handover = f.Steps, f.Added, f.Handover
+	t.takeovers, t.changesGuards, t.added, t.handover = f.Steps, f.ChangesGuards, f.Added, f.Handover
 	t.note("warning: ", f.Warnings...)
 	if t.request.Check {
 		t.note("this will ", f.Steps...)
@@ -163,7 +165,11 @@ func (t *transaction) carryOut(caller context.Context, a *activation, old *confi
 		return err // It stays bare, because inPlainWords rewords only an error that is not joined.
 	}
 	t.outcome.Activated = true
-	return t.conclude(ctx, a, err)
+	err = t.conclude(ctx, a, err)
+	if err == nil && t.changesGuards {
+		t.awaitGuards(ctx, a.conf.Version)
+	}
+	return err
 }
 
 // prepare runs when all members have agreed to the file, and before the first step. It notes which services must run
@@ -178,6 +184,9 @@ func (t *transaction) prepare(caller context.Context, a *activation, old *config
 		if err != nil {
 			return err
 		}
+	}
+	if t.takeovers != nil {
+		t.infof("handing the systemd units over to the cluster")
 	}
 	if t.handover != nil {
 		err := t.copyData(caller, a, old)

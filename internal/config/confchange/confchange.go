@@ -98,7 +98,7 @@ const (
 	Drop Step = "drop the file"
 	// Expect names the services that have to run after the change.
 	Expect Step = "expect the services"
-	// TakeOver announces that the systemd units of new resources are about to be stopped and disabled, so that only
+	// TakeOver announces that the systemd units of new resources are about to be guarded and stopped, so that only
 	// the cluster starts them.
 	TakeOver Step = "announce the takeover"
 	// End ends the change, and records its result.

@@ -30,7 +30,7 @@ func (r servicePages) newServiceForm() *serviceForm {
 		Sections: []*section{
 			{Fields: []field{{Name: "name", Label: "Service Name", Required: true}}},
 			topicSection(service.TopicResources, "Fill in at least one, and separate several values with spaces. "+
-				"A unit is stopped and disabled on all nodes, because the cluster starts it from now on.",
+				"A unit is stopped on all nodes, and from then on starts only where the service runs.",
 				r.sharedFields()...),
 			r.postgresSection(),
 			topicSection(service.TopicHealth, "By default, the service gets a standard check that it passes."),

@@ -55,98 +55,9 @@ func TestIntervention_NoStartOnceFrozen(t *testing.T) {
 	r := newRig(t, 2, webWithUnits)
 	r.fault, r.fails["1: status a"], r.slow["1: status a"] = resource.Resumable, true, true
 	r.send(1, Check{Service: "service:web"})
-	if r.proc(1).RunsElsewhere("service:web") || !r.proc(2).RunsElsewhere("service:web") {
-		t.Error("only the standby may stop a unit that a package has started")
-	}
 	r.ask(2, "freeze", "web", 0)
 	r.end("1: status a")
 	r.want("1: status a")
-	if r.proc(2).RunsElsewhere("service:web") {
-		t.Error("the standby may stop the unit of a frozen service")
-	}
-}
-
-// The check passes, but has found another process than the last one.
-func TestIntervention_NewProcess(t *testing.T) {
-	t.Parallel()
-	for failures, report := range []resource.Report{{Restarted: true}, {Crash: "it has ended"}} {
-		r := newRig(t, 2, webWithUnits)
-		watch := r.proc(1).checks.lastID
-		r.slow["1: status a"] = true
-		r.send(1, Check{Service: "service:web"})
-		r.send(1, AgentEnded{ID: r.running["1: status a"], Report: report})
-		r.want("1: status a")
-		if got := r.shownAs("web").Failures.Count; int(got) != failures {
-			t.Errorf("%+v: %d failures", report, got)
-		}
-		if r.proc(1).checks.lastID == watch {
-			t.Errorf("%+v: no new grace period", report)
-		}
-	}
-}
-
-// stopByHand lets the checks on node 1 find that an administrator has stopped some units.
-func (r *rig) stopByHand(units ...string) {
-	r.t.Helper()
-	r.fault = resource.Requested
-	r.breaks(units...)
-}
-
-// The others hear of the stop at once. It is one outage, however many units and checks it concerns.
-func TestIntervention_IsOneOutage(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 2, webWithUnits)
-	r.stopByHand("a", "b")
-	for _, wait := range []time.Duration{0, 2 * time.Second} {
-		r.wait(wait)
-		heard := r.proc(2).st.Node(1).Readiness.Outages
-		if len(heard) != 1 || heard[0].Resource != "systemd:a" || len(r.proc(1).services.inOutage) != 1 {
-			t.Errorf("after %v, the owner has %d outages, and the other node has heard of %+v",
-				wait, len(r.proc(1).services.inOutage), heard)
-		}
-	}
-}
-
-// The unit is running again, so the service must not be shown as down while the rest of the check goes on.
-func TestIntervention_FinishedRestartIsNotShown(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 2, webWithUnits)
-	r.slow["1: status a"], r.slow["1: status b"] = true, true
-	r.send(1, Check{Service: "service:web"})
-	r.send(1, AgentEnded{ID: r.running["1: status a"], Report: resource.Report{Restarted: true}})
-	r.send(1, Tick{})
-	if h := r.shownAs("web").Health; h.Outage {
-		t.Errorf("its health is %+v", h)
-	}
-}
-
-// An outage that the state cannot keep would be sent again and again.
-func TestIntervention_WhenNobodyIsTold(t *testing.T) {
-	t.Parallel()
-	for name, change := range map[string]func(*state.State){
-		"in version 8":           func(st *state.State) { st.Version = 8 },
-		"when the service stops": func(st *state.State) { st.Records["service:web"].State = api.ServiceStopping },
-	} {
-		r := newRig(t, 2, webWithUnits)
-		r.stopByHand("a")
-		change(r.proc(1).st)
-		if got := r.proc(1).readiness.lastingOutages(); len(got) > 0 {
-			t.Errorf("%s, the owner reports %+v", name, got)
-		}
-	}
-}
-
-// The history must not call it a fault, and the new server needs its whole grace period.
-func TestIntervention_EndsAsARequest(t *testing.T) {
-	t.Parallel()
-	r, _, l, _ := owner(t, webWithUnits)
-	r.stopByHand("a")
-	r.still = true
-	clear(r.fails)
-	r.wait(2 * time.Second)
-	if m := l.Report(); m.Code != state.CodeOutlasted || !m.Requested || l.outlastedIn != 0 {
-		t.Errorf("it reports %+v, and has outlasted a fault in epoch %d", m, l.outlastedIn)
-	}
 }
 
 func TestIntervention_IsNotBlamedForACrash(t *testing.T) {
@@ -178,25 +89,6 @@ func TestIntervention_WhoNoticesIt(t *testing.T) {
 			AgentEnded{Report: resource.Report{Restarted: true}})
 		if l.outage.active() != tc.want {
 			t.Errorf("%s: the outage is %+v", tc.name, l.outage)
-		}
-	}
-}
-
-// A node stops a unit that a package has started only if it is sure that the service is running on another one.
-func TestIntervention_RunsElsewhere(t *testing.T) {
-	t.Parallel()
-	for name, change := range map[string]func(c *Core, w *state.Record){
-		"the node was paused":          func(c *Core, _ *state.Record) { c.pause.active = true },
-		"it has not joined":            func(c *Core, _ *state.Record) { c.join.phase = phaseInit },
-		"it has begun a start":         func(c *Core, w *state.Record) { c.services.get(w.Name).BeginStart() },
-		"it has just become the owner": func(_ *Core, w *state.Record) { w.Owner = 2 },
-		"the service is stopping":      func(_ *Core, w *state.Record) { w.State = api.ServiceStopping },
-		"it has been removed":          func(c *Core, w *state.Record) { delete(c.st.Records, w.Name) },
-	} {
-		p := newRig(t, 2, webWithUnits).proc(2)
-		change(p.Core, p.st.Records["service:web"])
-		if p.RunsElsewhere("service:web") {
-			t.Errorf("the unit may be stopped although %s", name)
 		}
 	}
 }

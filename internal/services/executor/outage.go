@@ -243,21 +243,3 @@ func (wk *worker) reviewDone(j *job, res resource.Result) {
 		l.QueueReport(state.ReportMsg{Kind: state.ReportDone, Epoch: r.Epoch, Code: state.CodeStays})
 	}
 }
-
-// Manages reports whether this node may act on a service: it is neither frozen nor in maintenance mode.
-func (rr *reporter) Manages(service string) bool {
-	if !rr.MayAct() || !rr.Ready() {
-		return false
-	}
-	r := rr.st.Records[service]
-	return r != nil && !rr.st.Unmanaged(r)
-}
-
-// RunsElsewhere reports whether a managed service is started on another node, so that nothing of it belongs here.
-func (rr *reporter) RunsElsewhere(service string) bool {
-	if !rr.Manages(service) || rr.services.locals[service].active() {
-		return false
-	}
-	r := rr.st.Records[service]
-	return r.State == api.ServiceStarted && r.Owner != rr.self.Node
-}

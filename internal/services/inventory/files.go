@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/inventorydiff"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -90,6 +91,9 @@ func (s *survey) addFiles(ctx context.Context) {
 			found = []file{summarize(root, found)}
 		}
 		for _, f := range found {
+			if unitguard.IsGuard(f.name) { // Each node writes its own, and one with an older release has none.
+				continue
+			}
 			s.addSystemOwners(ctx, f.owner)
 			access := fmt.Sprint(f.mode, s.namesOf(ctx, f.owner))
 			s.items[printable(f.name)] = api.InventoryItem{

@@ -161,6 +161,9 @@ func TestWatch_Remarks(t *testing.T) {
 		"a part that one node has forgotten": {func(m, _ *machine) {
 			m.units["shop.service"].Parts = []string{"part.service"}
 		}, ""},
+		"a guard that an older release does not write": {func(m, _ *machine) {
+			m.write("/etc/systemd/system/shop.service.d/zz-haobox.conf", "[Unit]")
+		}, ""},
 		"a runtime drop-in":   {func(m, _ *machine) { m.setup.DropIns = []string{"/run/systemd/system/x"} }, ""},
 		"a change of the key": {func(_, m *machine) { m.round.Secret = []byte("the next secret of it") }, ""},
 		"no content without a key": {func(n1, n2 *machine) {

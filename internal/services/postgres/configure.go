@@ -16,7 +16,6 @@ import (
 
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform/pgsql"
-	"github.com/haobox/haobox/platform/systemd"
 )
 
 // settings writes the configuration of the server and makes a running server read it. There are two kinds: what the
@@ -111,29 +110,6 @@ func (cf settings) validateTLS() error {
 		}
 	}
 	return nil
-}
-
-// endAutostart keeps Debian's postgresql.service from starting this server, but not from starting others. See
-// "start.conf" in pg_createcluster(1).
-func (cf settings) endAutostart(ctx context.Context) error {
-	file, changed := path.Dir(cf.dir.config())+"/start.conf", false
-	err := cf.asOwner(func() error {
-		text, _ := agents.ReadLimited(cf.call, file, maxConf) // other systems have none
-		manual := regexp.MustCompile(`(?m)^[ \t]*auto\b`).ReplaceAll(text, []byte("manual"))
-		changed = len(manual) != len(text)
-		if !changed {
-			return nil
-		}
-		return cf.call.Env.FS.WriteFile(file, manual, 0o644)
-	})
-	if err != nil || !changed {
-		return err
-	}
-	cf.call.Noticef("Set %s to manual, because the cluster starts this server", file)
-	if !cf.call.Exists("/run/systemd/system") {
-		return nil
-	}
-	return cf.call.ExecChecked(ctx, agents.QueryLimit, systemd.Program, "daemon-reload")
 }
 
 // runSettings are the settings that change while a server runs.

@@ -107,7 +107,6 @@ func (p instance) start(ctx context.Context) error {
 	if err := p.server.halt(ctx); err != nil {
 		return err
 	}
-	p.call.Warn(p.conf.endAutostart(ctx))
 	if why := p.dir.unusable(); why != nil || p.rebuildAsked() {
 		if !p.mayRebuild() { // A rebuild that was asked for is always allowed, so why is not nil here.
 			return why

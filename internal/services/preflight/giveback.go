@@ -1,7 +1,7 @@
 // This file undoes a takeover whose configuration has not stayed in force, so that an application is not left stopped
 // by a change that was refused or rolled back.
 //
-// In a takeover, a node stops and disables the systemd units that a new cluster.conf puts under the control of the
+// In a takeover, a node guards and stops the systemd units that a new cluster.conf puts under the control of the
 // cluster. It first records how they were. A claim (rivals.Claim) names the units of one resource.
 
 package preflight
@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
@@ -35,12 +36,12 @@ type takenResource struct {
 	Resource string   `json:"resource"`
 	Units    []string `json:"units"`
 	Own      bool     `json:"own,omitempty"`
-	// Stopped were running before, and Disabled were enabled.
-	Stopped  []string `json:"stopped,omitempty"`
-	Disabled []string `json:"disabled,omitempty"`
+	// Stopped were running before.
+	Stopped []string `json:"stopped,omitempty"`
 }
 
-// GiveBack has all members start and enable the units that they have stopped and disabled for a version.
+// GiveBack has all members bring their guards up to date with the configuration in force, and start the units that
+// they have stopped for a version, unless that configuration has them.
 func GiveBack(ctx context.Context, version int, ask Ask) (api.PreflightResult, error) {
 	q := Question{GiveBack: true, Version: version}
 	answers, err := ask(ctx, q)
@@ -69,16 +70,13 @@ func (n Node) recordTakeover(ctx context.Context, version int, claims, current [
 	if err != nil {
 		return err
 	}
-	if err := n.rememberTriggers(ctx, claims); err != nil {
-		return err
-	}
 	for _, c := range claims {
 		r := takenResource{Resource: c.Resource, Units: c.Units, Own: c.Own}
-		r.Stopped, r.Disabled, err = n.unitsInUse(ctx, r, current)
+		r.Stopped, err = n.runningUnits(ctx, r, current)
 		if err != nil {
 			return err
 		}
-		if r.Stopped != nil || r.Disabled != nil {
+		if r.Units != nil {
 			t.Resources = append(t.Resources, r)
 		}
 	}
@@ -86,21 +84,10 @@ func (n Node) recordTakeover(ctx context.Context, version int, claims, current [
 	return n.Env.FS.WriteFile(takeoverPath, text, 0o600)
 }
 
-// unitsInUse returns the units of a resource that are running outside the cluster, and those that start at boot.
-func (n Node) unitsInUse(
-	ctx context.Context, r takenResource, current []rivals.Claim,
-) (running, enabled []string, err error) {
-	claim := rivals.Claim{Resource: r.Resource, Units: r.Units, Own: r.Own}
-	// InspectNew says what a takeover would do now: "stop" a unit that is running, or "disable" one that is enabled.
-	remedies, _, err := n.InspectNew(ctx, []rivals.Claim{claim}, current)
-	for _, remedy := range remedies {
-		if remedy.Verb == "stop" {
-			running = append(running, remedy.Unit)
-		} else {
-			enabled = append(enabled, remedy.Unit)
-		}
-	}
-	return running, enabled, err
+// runningUnits returns the units of a resource that are running outside the cluster.
+func (n Node) runningUnits(ctx context.Context, r takenResource, current []rivals.Claim) ([]string, error) {
+	running, _, err := n.InspectNew(ctx, []rivals.Claim{{Resource: r.Resource, Units: r.Units, Own: r.Own}}, current)
+	return running, err
 }
 
 // giveBack undoes this node's takeover for a version. It leaves out the units that the configuration in force has.
@@ -108,54 +95,56 @@ func (n Node) giveBack(ctx context.Context, version int) (found []api.Finding) {
 	t, err := n.readTakeover(version)
 	if err != nil {
 		return []api.Finding{{
-			Verdict: severity.Unknown, Fix: "start and enable them by hand",
+			Verdict: severity.Unknown, Fix: "start them by hand",
 			Text: fmt.Sprintf("cannot tell which units were taken over on %s: %v", n.Name, err),
 		}}
 	}
+	if t.Resources == nil {
+		return nil
+	}
 	current := rivals.Claims(n.Current, n.Name)
+	if err := n.Unguard(ctx, unitguard.UntilBoot, current); err != nil {
+		return []api.Finding{{
+			Verdict: severity.Problem, Fix: "a boot ends them",
+			Text: fmt.Sprintf("cannot remove the guards of the units on %s: %v", n.Name, err),
+		}}
+	}
 	for _, r := range t.Resources {
 		sharesUnit := func(c rivals.Claim) bool { return len(without(c.Units, r.Units)) < len(c.Units) }
 		if !slices.ContainsFunc(current, sharesUnit) {
 			found = append(found, n.restoreUnits(ctx, r, current)...)
 		}
 	}
-	if t.Resources != nil {
-		// If the file stays, it still describes the units correctly, and the next takeover replaces it.
-		_ = n.Env.FS.Remove(takeoverPath)
-	}
+	// If the file stays, it still describes the units correctly, and the next takeover replaces it.
+	_ = n.Env.FS.Remove(takeoverPath)
 	return found
 }
 
-// restoreUnits enables and starts the units of a resource, and then checks that they are as they were. It returns
-// a finding for each unit that it had to change. The verdict "step" marks one that reports a success.
+// restoreUnits starts the units of a resource, and then checks that they are as they were. It returns a finding for
+// each unit that it had to start. The verdict "step" marks one that reports a success.
 func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rivals.Claim) (found []api.Finding) {
-	running, enabled, err := n.unitsInUse(ctx, r, current)
-	toStart, toEnable := without(r.Stopped, running), without(r.Disabled, enabled)
+	running, err := n.runningUnits(ctx, r, current)
+	toStart := without(r.Stopped, running)
 	var failure error
 	if err == nil {
-		failure = errors.Join(n.systemctl(ctx, "enable", toEnable), n.systemctl(ctx, "start", toStart))
-		running, enabled, err = n.unitsInUse(ctx, r, current)
+		failure = n.systemctl(ctx, "start", toStart)
+		running, err = n.runningUnits(ctx, r, current)
 	}
 	why := "systemctl had no effect"
 	failure = errors.Join(err, failure)
 	if failure != nil {
 		why = strings.ReplaceAll(failure.Error(), "\n", "; ")
 	}
-	addFindings := func(verb, past string, units, done []string) {
-		for _, unit := range units {
-			f := api.Finding{Verdict: step, Text: fmt.Sprintf("%s %s on %s again", past, unit, n.Name)}
-			if !slices.Contains(done, unit) {
-				f = api.Finding{
-					Verdict: severity.Problem,
-					Text:    fmt.Sprintf("cannot %s %s on %s again: %s", verb, unit, n.Name, why),
-					Fix:     fmt.Sprintf(`run "systemctl %s %s" there`, verb, unit),
-				}
+	for _, unit := range toStart {
+		f := api.Finding{Verdict: step, Text: fmt.Sprintf("started %s on %s again", unit, n.Name)}
+		if !slices.Contains(running, unit) {
+			f = api.Finding{
+				Verdict: severity.Problem, Text: fmt.Sprintf("cannot start %s on %s again: %s", unit, n.Name, why),
+				Fix: fmt.Sprintf(`run "systemctl start %s" there`, unit),
 			}
-			found = append(found, f)
 		}
+		found = append(found, f)
 	}
-	addFindings("enable", "enabled", toEnable, enabled)
-	addFindings("start", "started", toStart, running)
 	return found
 }
 

@@ -11,13 +11,15 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // oneUnit stands in for systemd. The lab case service-commands has the real one.
 type oneUnit struct {
-	active, enabled bool
+	// guarded says that it had a guard at the last reload.
+	active, guarded bool
 	// ignores is a verb of systemctl that succeeds without effect.
 	ignores string
 }
@@ -26,61 +28,56 @@ func (*oneUnit) Running() bool { return true }
 
 func (u *oneUnit) Describe(_ context.Context, names ...string) (out []platform.Unit, _ error) {
 	for _, name := range names {
-		x := platform.Unit{Name: name, Load: "loaded", Active: "inactive", File: "disabled"}
+		x := platform.Unit{Name: name, Load: "loaded", Active: "inactive", File: "enabled"}
 		if u.active {
 			x.Active = "active"
-		}
-		if u.enabled {
-			x.File, x.WantedBy = "enabled", []string{"multi-user.target"}
 		}
 		out = append(out, x)
 	}
 	return out, nil
 }
 
-func (u *oneUnit) systemctl(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
-	switch verb := cmd.Args[1]; {
-	case verb != u.ignores && (verb == "start" || verb == "stop"):
-		u.active = verb == "start"
-	case verb != u.ignores:
-		u.enabled = verb == "enable"
-	}
-	return platform.Result{}, nil
+func (u *oneUnit) systemctl(files platform.FS) platformtest.Program {
+	return platformtest.Program{Do: func(_ context.Context, cmd platform.Cmd) (platform.Result, error) {
+		switch verb := cmd.Args[1]; {
+		case verb == "daemon-reload":
+			_, err := files.Stat(unitguard.UntilBoot.File("app.service"))
+			u.guarded = err == nil
+		case verb != u.ignores:
+			u.active = verb == "start" && !u.guarded
+		}
+		return platform.Result{}, nil
+	}}
 }
 
 func TestNode_GivesUnitsBack(t *testing.T) {
 	t.Parallel()
 	const service = `<service name="new"><systemd name="app" unit="app"/></service>`
-	both := oneUnit{active: true, enabled: true}
+	running, taken := oneUnit{active: true}, oneUnit{guarded: true}
 	for name, c := range map[string]struct {
 		before, after oneUnit
 		version       int
 		inForce       string
 		want          []string
 	}{
-		"as Debian leaves it": {
-			before: both, after: both, version: 2,
-			want: []string{"enabled app.service on n1 again", "started app.service on n1 again"},
+		"it was running": {
+			before: running, after: running, version: 2, want: []string{"started app.service on n1 again"},
 		},
-		"only running": {
-			before: oneUnit{active: true}, after: oneUnit{active: true}, version: 2,
-			want: []string{"started app.service on n1 again"},
-		},
+		"it was running on another node": {version: 2},
 		"the takeover has failed half way": {
-			before: oneUnit{true, true, "stop"}, after: oneUnit{true, true, "stop"}, version: 2,
-			want: []string{"enabled app.service on n1 again"},
+			before: oneUnit{active: true, ignores: "stop"}, after: oneUnit{active: true, ignores: "stop"}, version: 2,
 		},
 		"the start has no effect": {
 			before: oneUnit{active: true, ignores: "start"}, after: oneUnit{ignores: "start"}, version: 2,
 			want: []string{"cannot start app.service on n1 again: systemctl had no effect"},
 		},
-		"another version":        {before: both, version: 3},
-		"the cluster has it now": {before: both, version: 2, inForce: service},
+		"another version":        {before: running, after: taken, version: 3},
+		"the cluster has it now": {before: running, after: taken, version: 2, inForce: service},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			env, unit := platformtest.NewEnv(t), c.before
-			env.Runner.Programs = map[string]platformtest.Program{"systemctl": {Do: unit.systemctl}}
+			env.Runner.Programs = map[string]platformtest.Program{"systemctl": unit.systemctl(env.FS)}
 			err := errors.Join(env.FS.MkdirAll("/run/systemd/system", 0o755), env.FS.MkdirAll("/run/haobox", 0o755))
 			if err != nil {
 				t.Fatal(err)
@@ -91,7 +88,7 @@ func TestNode_GivesUnitsBack(t *testing.T) {
 			set := next.Set(resource.Builtin())
 			added := describe(next, set, set.ByID("service:new"))
 			found := n.Answer(t.Context(), Question{Services: []Service{added}, TakeOver: true, Version: 2})
-			if unit.enabled || unit.active && unit.ignores != "stop" {
+			if !unit.guarded || unit.active && unit.ignores != "stop" {
 				t.Fatalf("after the takeover: %+v, %v", unit, found)
 			}
 			n.Current = confWith(t, c.inForce).Set(resource.Builtin())

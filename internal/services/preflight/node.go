@@ -23,16 +23,14 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/systemd"
 )
 
 // This file is one node's part in a preflight, which checks the services of a new cluster.conf before it becomes
-// active. The node finds out whether it could start each new resource. In a "takeover", it also stops and disables the
+// active. The node finds out whether it could start each new resource. In a "takeover", it also guards and stops the
 // systemd units that the cluster will start from now on.
 //
-// A "claim" names the units or the mount of a resource, which only the cluster may start. A "rival" is anything else
-// that would start them, and a "remedy" is the call of systemctl that ends a rival. To "give back"
-// undoes a takeover. A "comparison" asks what the node has installed, so that differences between nodes can be found.
+// A "claim" names the units or the mount of a resource, which only the cluster may start. To "give back" undoes
+// a takeover. A "comparison" asks what the node has installed, so that differences between nodes can be found.
 
 const (
 	// checkLimit bounds the check on a node. Our choice: a look at all disks may take 30 s.
@@ -47,26 +45,6 @@ func (q Question) Limit() time.Duration {
 		return takeOverLimit
 	}
 	return checkLimit
-}
-
-// wanted returns those remedies that the question asks for. With KeepEnabled, units are stopped but not disabled.
-func (q Question) wanted(all []rivals.Remedy) []rivals.Remedy {
-	return slices.DeleteFunc(all, func(r rivals.Remedy) bool { return q.KeepEnabled && r.Verb != "stop" })
-}
-
-// vitalUnits are patterns for the units that a node needs to work, or to be reached.
-var vitalUnits = []string{
-	"haobox-*", "corosync.service", "dbus*", "ssh.s*", "sshd.s*", "networking.service", "NetworkManager.service",
-	"systemd-networkd*", "systemd-journald*", "systemd-udevd*", "systemd-logind*", "multipathd.s*", "iscsid.s*",
-	"multi-user.target", "basic.target", "sysinit.target",
-	"cman.service", "rgmanager.service", "ricci.service", "luci.service", "modclusterd.service",
-}
-
-func isVital(unit string) bool {
-	return slices.ContainsFunc(vitalUnits, func(pattern string) bool {
-		matches, _ := path.Match(pattern, unit) // The patterns are valid.
-		return matches
-	})
 }
 
 // Node is a member that answers a question.
@@ -358,102 +336,4 @@ func (c *candidate) prepare(held, borrowed []string) {
 		}
 		return 0
 	}})
-}
-
-// answerForUnits returns the rivals of the claims, and the steps that end them. A takeover does those steps.
-func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Question) []api.Finding {
-	if len(claims) == 0 {
-		return nil
-	}
-	current := rivals.Claims(n.Current, "")
-	remedies, found, err := n.InspectNew(ctx, claims, current)
-	if err != nil {
-		return n.unknown(err)
-	}
-	remedies = q.wanted(remedies)
-	for _, remedy := range remedies {
-		if isVital(remedy.Unit) {
-			return []api.Finding{{
-				Verdict: severity.Problem, Fix: "choose another unit",
-				Text: fmt.Sprintf("%s is needed on %s at all times, so no service can manage it", remedy.Unit, n.Name),
-			}}
-		}
-	}
-	if q.TakeOver {
-		found = nil // The check before the takeover has reported the rivals.
-		if err := n.takeOverUnits(ctx, q, remedies, claims, current); err != nil {
-			return []api.Finding{{
-				Verdict: severity.Problem, Text: fmt.Sprintf("take over the units on %s: %v", n.Name, err),
-				Fix: "stop and disable them by hand, and repeat the command",
-			}}
-		}
-	}
-	// The verdict step marks a finding that is not a fault, but a step of the takeover.
-	for _, remedy := range remedies {
-		found = append(found, api.Finding{Verdict: step, Text: n.stepText(remedy, q.TakeOver)})
-	}
-	return found
-}
-
-// takeOverUnits applies the remedies for the new claims, and proves their effect. It first records how the units were,
-// so that they can be given back. current are the claims of the configuration in force.
-func (n Node) takeOverUnits(
-	ctx context.Context, q Question, remedies []rivals.Remedy, claims, current []rivals.Claim,
-) error {
-	if len(remedies) == 0 {
-		return nil
-	}
-	if err := n.recordTakeover(ctx, q.Version, claims, current); err != nil {
-		return err
-	}
-	if err := n.applyRemedies(ctx, remedies); err != nil {
-		return err
-	}
-	return n.proveCured(ctx, q, claims, current)
-}
-
-// stepText describes a step of a takeover that is planned or done.
-func (n Node) stepText(remedy rivals.Remedy, done bool) string {
-	formats := map[string]string{"stop": "stop %s on %s", "disable": "disable %s at boot on %s"}
-	if done {
-		formats = map[string]string{
-			"stop": "stopped %s on %s", "disable": "disabled %s at boot on %s; the cluster starts it from now on",
-		}
-	}
-	return fmt.Sprintf(formats[remedy.Verb], remedy.Unit, n.Name)
-}
-
-// applyRemedies calls systemctl, because only that also disables init scripts. An update of a Debian package goes by
-// those.
-func (n Node) applyRemedies(ctx context.Context, remedies []rivals.Remedy) error {
-	for _, verb := range []string{"disable", "stop"} {
-		var units []string
-		for _, remedy := range remedies {
-			if remedy.Verb == verb {
-				units = append(units, remedy.Unit)
-			}
-		}
-		if err := n.systemctl(ctx, verb, units); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// systemctl does nothing without units.
-func (n Node) systemctl(ctx context.Context, verb string, units []string) error {
-	if len(units) == 0 {
-		return nil
-	}
-	return systemd.Ctl{Runner: n.Env.Runner, Limit: takeOverLimit}.Run(ctx, append([]string{verb, "--"}, units...)...)
-}
-
-// proveCured fails if a unit of the claims still runs, or would start at boot.
-func (n Node) proveCured(ctx context.Context, q Question, claims, current []rivals.Claim) error {
-	left, _, err := n.InspectNew(ctx, claims, current)
-	left = q.wanted(left)
-	if err == nil && len(left) > 0 {
-		err = fmt.Errorf("systemctl %s %s had no effect", left[0].Verb, left[0].Unit)
-	}
-	return err
 }

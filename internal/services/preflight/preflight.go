@@ -1,5 +1,5 @@
 // Package preflight checks on all nodes the resources that a new cluster.conf adds or changes, before it is in force.
-// It also takes their units over: it stops them, and disables them at boot, so that nothing runs twice.
+// It also takes their units over: it guards and stops them, so that nothing runs twice.
 //
 // One rgmanager calls Run. It sends each Question to all members, whose Node answers it. Afterwards a Watch on each
 // node repeats the same checks, for as long as the services are configured. See docs/design.md.
@@ -25,8 +25,8 @@ import (
 // batchSize is how many services one question has. Our choice: the findings of all fit into one answer.
 const batchSize = 16
 
-// step is the verdict of a finding that is not a fault, but describes a step of the takeover: stopping or disabling a
-// unit. Like api.VerdictFileSystem, it exists only between the nodes of a preflight.
+// step is the verdict of a finding that is not a fault, but describes a step of the takeover: stopping a unit. Like
+// api.VerdictFileSystem, it exists only between the nodes of a preflight.
 const step severity.Level = "step"
 
 // Question is what the members are asked.
@@ -39,8 +39,6 @@ type Question struct {
 	Replaced []string `json:"replaced,omitempty"`
 	// TakeOver asks for the steps to be done, and for no check.
 	TakeOver bool `json:"take_over,omitempty"`
-	// KeepEnabled leaves out the steps that disable a unit.
-	KeepEnabled bool `json:"keep_enabled,omitempty"`
 	// GiveBack asks for those steps to be undone. The question then has no services.
 	GiveBack bool `json:"give_back,omitempty"`
 	// Version is the config_version that the steps are for.
@@ -94,7 +92,7 @@ func (c Change) Run(ctx context.Context, req api.PreflightRequest, ask Ask) (api
 		if r.hasProblem() && !req.Force {
 			break
 		}
-		q := Question{Services: batch, Replaced: replaced, Version: c.New.Version, KeepEnabled: req.KeepEnabled}
+		q := Question{Services: batch, Replaced: replaced, Version: c.New.Version}
 		answers, err := ask(ctx, q)
 		if err != nil {
 			return api.PreflightResult{}, err
@@ -125,7 +123,7 @@ func (c Change) Run(ctx context.Context, req api.PreflightRequest, ask Ask) (api
 	return takeOver(ctx, takeOvers, ask, result)
 }
 
-// takeOver has the members stop and disable the units. It returns the result of the check, with the problems and steps
+// takeOver has the members guard and stop the units. It returns the result of the check, with the problems and steps
 // replaced by those of the takeover.
 func takeOver(
 	ctx context.Context, questions []Question, ask Ask, result api.PreflightResult,
@@ -273,7 +271,7 @@ func (r *report) add(q Question, answers map[string][]api.Finding) (steps bool) 
 			if _, asked := answers[node]; !asked {
 				r.findings = append(r.findings, api.Finding{
 					Verdict: severity.Warning, Node: node,
-					Text: "nothing was checked or disabled on " + node + ": rgmanager is not running there",
+					Text: "nothing was checked or stopped on " + node + ": rgmanager is not running there",
 					Fix:  `check "haobox status" when it is back`,
 				})
 			}

@@ -61,7 +61,7 @@ func TestChange_Run(t *testing.T) {
 		},
 		"a node is away": {
 			services: added, answers: answers{"n1": nil}, asked: "c",
-			want: api.PreflightResult{Warnings: []string{"nothing was checked or disabled on n2: " +
+			want: api.PreflightResult{Warnings: []string{"nothing was checked or stopped on n2: " +
 				`rgmanager is not running there; check "haobox status" when it is back`}},
 		},
 		"an address in another spelling": {

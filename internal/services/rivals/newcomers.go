@@ -9,42 +9,33 @@ import (
 )
 
 // A "claim" names the units or the mount of a resource, which only the cluster may start. A "rival" is anything else
-// that would start them. This file finds the rivals of resources that a new configuration adds, and the calls of
-// systemctl that end them.
+// that would start them. This file finds the rivals of resources that a new configuration adds.
 
-// Remedy is a call of systemctl that ends a rival.
-type Remedy struct {
-	// Verb is "disable" or "stop".
-	Verb, Unit string
-}
-
-// InspectNew examines the node for claims that the cluster is about to take over. It returns the remedies for their
-// rivals, and a finding for each rival that has no remedy. current are the claims that the cluster has now. No remedy
-// stops a unit that the cluster runs for one of these.
+// InspectNew examines the node for claims that the cluster is about to take over. It returns the units that have to be
+// stopped for that, and a finding for each other rival. current are the claims that the cluster has now. It leaves out
+// the units that the cluster runs for one of these.
 func (n Node) InspectNew(
 	ctx context.Context, claims, current []Claim,
-) (remedies []Remedy, found []api.Finding, err error) {
-	s := &inspection{Node: n, beforeStart: true}
+) (running []string, found []api.Finding, err error) {
+	s := &inspection{Node: n}
 	err = s.checkUnits(ctx, claims)
 	if err != nil {
 		return nil, nil, err
 	}
-	// The same inspection of the units that the cluster starts itself (Own) yields a "stop" for each that is running.
-	// Those are the stops to leave out.
+	// The same inspection of the units that the cluster starts itself (Own) finds those to leave out.
 	ours := &inspection{Node: n}
-	if slices.ContainsFunc(s.all, func(x conditionalFinding) bool { return x.remedy.Verb == "stop" }) {
+	if slices.ContainsFunc(s.all, func(x conditionalFinding) bool { return x.running != "" }) {
 		err = ours.checkUnits(ctx, slices.DeleteFunc(slices.Clone(current), func(c Claim) bool { return !c.Own }))
 		if err != nil {
 			return nil, nil, err
 		}
 	}
 	for _, x := range s.all {
-		runByCluster := x.remedy.Verb == "stop" &&
-			slices.ContainsFunc(ours.all, func(o conditionalFinding) bool { return o.remedy == x.remedy })
-		if x.remedy == (Remedy{}) {
+		sameUnit := func(o conditionalFinding) bool { return o.running == x.running }
+		if x.running == "" {
 			found = append(found, x.Finding)
-		} else if !runByCluster && !slices.Contains(remedies, x.remedy) {
-			remedies = append(remedies, x.remedy)
+		} else if !slices.ContainsFunc(ours.all, sameUnit) && !slices.Contains(running, x.running) {
+			running = append(running, x.running)
 		}
 	}
 	// checkMounts gives a warning for a line in fstab, and a problem for what is mounted now. For a new resource, the
@@ -58,5 +49,5 @@ func (n Node) InspectNew(
 			found = append(found, x.Finding)
 		}
 	}
-	return remedies, found, err
+	return running, found, err
 }

@@ -1,7 +1,6 @@
-// Package rivals finds everything on a node that would start a resource of the cluster outside the cluster's control,
-// and so could make it run twice. Such rivals are enabled units, their sockets and timers, the distribution's units of
-// servers that have an agent, and lines in fstab. It also finds second instances that run, and units that are missing.
-// It changes nothing.
+// Package rivals deals with everything on a node that would start a resource of the cluster outside the cluster's
+// control, and so could make it run twice. It guards the units of the resources, and the distribution's units of
+// servers that have an agent. It finds lines in fstab, second instances that run, and units that are missing.
 //
 //	claims := rivals.Claims(set, "n1")
 //	findings := rivals.Node{Name: "n1", Env: env, Units: units, Running: running}.Inspect(ctx, claims)
@@ -35,9 +34,6 @@ type Claim struct {
 	Own bool
 	// Required says that they must be installed.
 	Required bool
-	// EndsAutostart says that the first start of the agent keeps Debian's postgresql.service from starting these
-	// units at boot.
-	EndsAutostart bool
 
 	// Point is a mount point, or "".
 	Point string
@@ -110,7 +106,6 @@ func claim(n *resource.Node) Claim {
 		}
 	case "postgres":
 		config := cmp.Or(value("config_file"), value("data")+"/postgresql.conf")
-		c.EndsAutostart = debianInstance.MatchString(config) // It writes the start.conf of pg_createcluster(1).
 		if unit := cmp.Or(value("systemd_unit"), UsualPostgresUnit(config)); unit != "" {
 			c.Units = []string{initsys.UnitName(unit)}
 		}
@@ -143,16 +138,14 @@ type Node struct {
 type conditionalFinding struct {
 	api.Finding
 	unless []string
-	// remedy ends it, if systemctl can do that without harm to other units.
-	remedy Remedy
+	// running is the unit whose stop ends it, or "".
+	running string
 }
 
 // inspection is one call of Inspect.
 type inspection struct {
 	Node
-	// beforeStart says that the cluster has not started the resources yet.
-	beforeStart bool
-	all         []conditionalFinding
+	all []conditionalFinding
 }
 
 // add notes a finding, and what to do about it on this node.
@@ -164,8 +157,8 @@ func (s *inspection) add(v severity.Level, unless []string, fix, format string, 
 	s.all = append(s.all, conditionalFinding{Finding: finding, unless: unless})
 }
 
-// remedyWith gives the last finding its remedy.
-func (s *inspection) remedyWith(verb, unit string) { s.all[len(s.all)-1].remedy = Remedy{verb, unit} }
+// endedByStop notes that the stop of a unit ends the last finding.
+func (s *inspection) endedByStop(unit string) { s.all[len(s.all)-1].running = unit }
 
 // Inspect examines the node. What it cannot find out is a finding too.
 func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {

@@ -2,7 +2,6 @@ package rivals
 
 import (
 	"context"
-	"path"
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
@@ -12,23 +11,16 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
-// This file finds the systemd units that could run a resource a second time, outside the cluster: those that are
-// running, those that a trigger (a socket, timer or path unit) can start, and those that a boot starts.
+// This file finds the systemd units that run a resource a second time, outside the cluster, and the triggers (socket,
+// timer and path units) that wait to start one. A guard refuses new starts, but these have come before it.
 //
 // A "claim" names the units of a resource, which only the cluster may start. It is Own if the cluster starts these
 // very units, and not the same server in another way. It is Required if the resource cannot start without its unit,
 // and then has exactly one. A unit group is a claimed unit with its parts and triggers. An "umbrella" is a unit that
 // only starts its parts, such as Debian's postgresql.service.
 //
-// An inspection with beforeStart is about resources that the cluster has yet to take over. The second argument of
-// inspection.add lists services: the finding is dropped if the cluster is running one of them here. remedyWith gives
-// the last finding a systemctl command that haobox can run.
-
-// bootTargets are those that a boot reaches, bootup(7).
-var bootTargets = []string{
-	"sysinit.target", "basic.target", "multi-user.target", "graphical.target", "default.target",
-	"sockets.target", "timers.target", "paths.target", "local-fs.target", "remote-fs.target", "haobox-cluster.target",
-}
+// The second argument of inspection.add lists services: the finding is dropped if the cluster is running one of them
+// here.
 
 // checkUnits examines the units of the claims.
 func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
@@ -64,11 +56,7 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 	}
 	for _, x := range all {
 		s.checkInstalled(x.Claim, &x.Unit)
-		s.checkAlias(x.Claim, &x.Unit)
 		s.checkRunning(x.Claim, x.UnitGroup, owners)
-		if err := s.checkEnabled(ctx, describe, x.Claim, x.UnitGroup); err != nil {
-			return err
-		}
 	}
 	return nil
 }
@@ -159,17 +147,6 @@ func (s *inspection) checkInstalled(c *Claim, u *platform.Unit) {
 	s.add(severity.Problem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
 }
 
-// checkAlias reports a unit that the cluster would no longer find once it is disabled.
-func (s *inspection) checkAlias(c *Claim, u *platform.Unit) {
-	if !c.Required || u.Name == c.Units[0] {
-		return
-	}
-	if s.beforeStart && u.File == "enabled" {
-		s.add(severity.Problem, nil, "", `%s is only an alias on %s, which is lost when the unit is disabled; `+
-			`write unit="%s" instead`, c.Units[0], s.Name, u.Name)
-	}
-}
-
 // checkRunning reports second instances, and the triggers that wait to start one.
 func (s *inspection) checkRunning(c *Claim, group *initsys.UnitGroup, owners map[string][]string) {
 	for _, u := range group.Members() {
@@ -181,103 +158,14 @@ func (s *inspection) checkRunning(c *Claim, group *initsys.UnitGroup, owners map
 			s.add(severity.Problem, owners[u.Name], fix,
 				"%s is running on %s outside the cluster: it may be a second instance of %s",
 				u.Name, s.Name, c.Resource)
-			s.remedyWith("stop", u.Name)
+			s.endedByStop(u.Name)
 		}
 	}
 	for _, u := range group.Triggers {
 		if !u.Down() {
 			s.add(severity.Warning, owners[u.Name], "systemctl stop "+shell.Word(u.Name),
 				"%s is active on %s: it can trigger a second instance of %s", u.Name, s.Name, c.Resource)
-			s.remedyWith("stop", u.Name)
+			s.endedByStop(u.Name)
 		}
 	}
-}
-
-// checkEnabled reports the units that make a boot start a unit of a group.
-func (s *inspection) checkEnabled(
-	ctx context.Context, describe initsys.Describe, c *Claim, group *initsys.UnitGroup,
-) error {
-	for _, u := range group.All() {
-		startsNothing := !c.Own && initsys.IsUmbrella(u) // An umbrella does nothing without its parts.
-		if u.Load != "loaded" || startsNothing {
-			continue
-		}
-		causes, err := bootCauses(ctx, describe, u)
-		if err != nil {
-			return err
-		}
-		for _, cause := range causes {
-			s.reportBootCause(c, group, u.Name, cause)
-		}
-	}
-	return nil
-}
-
-// reportBootCause reports an enabled unit, cause, that makes a boot start the unit named started in a group. If cause
-// belongs to the group and systemctl can disable it, that is the remedy.
-func (s *inspection) reportBootCause(c *Claim, group *initsys.UnitGroup, started string, cause platform.Unit) {
-	endedByAgent := s.beforeStart && c.EndsAutostart && cause.Name == "postgresql.service"
-	if endedByAgent { // The first start of the resource will end this autostart.
-		return
-	}
-	fix, byHand := autostartFix(cause)
-	inGroup, level := group.Has(cause.Name), severity.Warning
-	takesOver := s.beforeStart && c.Own
-	switch {
-	case !inGroup: // The node may need that unit for something else.
-		fix += ", or keep it from starting " + started
-	case byHand && takesOver: // The takeover cannot disable it.
-		level = severity.Problem
-	}
-	s.add(level, nil, fix, "%s is enabled on %s: after a boot it can start a second instance of %s",
-		cause.Name, s.Name, c.Resource)
-	canDisable := !byHand && cause.File != "static"
-	if inGroup && canDisable {
-		s.remedyWith("disable", cause.Name)
-	}
-}
-
-// autostartFix says how to keep a boot from starting a unit. byHand means that "systemctl disable" would succeed and
-// change nothing, as it does for every generated unit except that of an init script.
-func autostartFix(u platform.Unit) (fix string, byHand bool) {
-	generated := u.File == "generated"
-	isMount := slices.Contains([]string{".mount", ".automount"}, path.Ext(u.Name))
-	hasOwnSource := u.Source != "" && path.Base(path.Dir(u.Source)) != "init.d"
-	switch {
-	case generated && isMount:
-		return fstabFix, true
-	case generated && hasOwnSource:
-		return "remove the [Install] section from " + shell.Word(u.Source) + ", then run systemctl daemon-reload", true
-	}
-	return "systemctl disable " + shell.Word(u.Name), false
-}
-
-// bootCauses returns the enabled units that start u at a boot: u itself, or units that want it.
-// The state of u's own file does not tell: postgresql@15-main.service is "enabled-runtime" even
-// when nothing starts postgresql.service.
-func bootCauses(ctx context.Context, describe initsys.Describe, u *platform.Unit) (causes []platform.Unit, err error) {
-	atBoot := func(name string) bool { return slices.Contains(bootTargets, name) }
-	seen := map[string]bool{u.Name: true}
-	for queue := []platform.Unit{*u}; len(queue) > 0; queue = queue[1:] {
-		u := queue[0]
-		// Until systemd reloads, the file's state is newer than the dependencies.
-		wantedAtBoot := u.File != "disabled" && slices.ContainsFunc(u.WantedBy, atBoot)
-		justEnabled := u.File == "enabled" && len(u.WantedBy) == 0
-		if wantedAtBoot || justEnabled {
-			causes = append(causes, u)
-		}
-		var names []string
-		for _, name := range u.WantedBy {
-			if !seen[name] && !atBoot(name) {
-				seen[name] = true
-				names = append(names, name)
-			}
-		}
-		next, err := describe(ctx, names...)
-		if err != nil {
-			return nil, err
-		}
-		queue = append(queue, next...)
-	}
-	return causes, nil
 }

@@ -26,7 +26,7 @@ import (
 // This file has the preflight: the checks before a change of cluster.conf. A problem refuses the change, and a warning
 // is only shown. With Force, all problems become warnings.
 //
-// A new service may use systemd units that are running or enabled outside the cluster. TakeOver hands those units to
+// A new service may use systemd units that are running outside the cluster. TakeOver hands those units to
 // the cluster, and GiveBack restores them if the change is rolled back.
 
 // Checks are the configapply.Safeguards of a node. They ask its daemons, and run its fence agents.
@@ -38,7 +38,7 @@ func (Checks) Preflight(ctx context.Context, env platform.Env, c configapply.Can
 	if touchesServices(c.Old, c.New) {
 		f = tryResources(ctx, env, c)
 		f.Problems = append(f.Problems, stranded(c.Old, c.New)...)
-		f.Added = addedWithUnits(c.Old, c.New)
+		f.Added, f.ChangesGuards = addedWithUnits(c.Old, c.New), changesGuards(ctx, env, c)
 		if f.Problems == nil || c.Force {
 			handover := appdata.Plan(ctx, env, c) // It plans how the data of new services get onto their disks.
 			f.Problems = append(f.Problems, handover.Problems...)
@@ -187,7 +187,7 @@ func isJoining(n api.Node) bool {
 // TakeOver implements configapply.Safeguards.
 func (Checks) TakeOver(ctx context.Context, env platform.Env, c configapply.Candidate) ([]string, error) {
 	request := api.PreflightRequest{
-		Config: string(c.New.Doc.Bytes()), TakeOver: true, KeepEnabled: c.KeepEnabled, Force: c.Force,
+		Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force,
 	}
 	result, err := api.NewClient(env.FS).Preflight(ctx, request)
 	if err != nil {
@@ -200,7 +200,7 @@ func (Checks) TakeOver(ctx context.Context, env platform.Env, c configapply.Cand
 func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error) {
 	result, err := api.NewClient(env.FS).Preflight(ctx, api.PreflightRequest{GiveBack: version})
 	if err != nil {
-		return nil, fmt.Errorf("restore the units of the new resources: %w; start and enable them by hand", err)
+		return nil, fmt.Errorf("restore the units of the new resources: %w; start them by hand", err)
 	}
 	return result.Steps, result.Err()
 }
@@ -230,6 +230,22 @@ func addedWithUnits(old, next *config.Config) (added []configapply.Expectation) 
 		}
 	}
 	return added
+}
+
+// changesGuards reports whether a change adds or removes units that the rgmanagers can guard or release right now.
+func changesGuards(ctx context.Context, env platform.Env, c configapply.Candidate) bool {
+	unitsOf := func(conf *config.Config) (units []string) {
+		const anyNode = ""
+		for _, claim := range rivals.Claims(conf.Set(resource.Builtin()), anyNode) {
+			units = append(units, claim.Units...)
+		}
+		return units
+	}
+	if slices.Equal(unitsOf(c.Old), unitsOf(c.New)) {
+		return false
+	}
+	st, err := api.NewClient(env.FS).Status(ctx)
+	return err == nil && isWorking(st)
 }
 
 // unmetDependencies names the running services that would stop, because they get a dependency on one that stays down

@@ -28,7 +28,8 @@ func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 		return func(f *Facts) { f.Rivals = databases }, nil
 	}
 	name, _ := localnode.LocalName(ctx, e.env, f.Conf) // The check "names" reports a failure.
-	found := rivals.ThisNode(e.env, cmp.Or(name, f.Host)).Inspect(ctx, f.claims(name))
+	node, claims := rivals.ThisNode(e.env, cmp.Or(name, f.Host)), f.claims(name)
+	found := append(node.Inspect(ctx, claims), node.Unguarded(ctx, claims)...)
 	const withThisNode = false
 	found = append(found, daemon.AskRivals(ctx, e.env, withThisNode)...)
 	return func(f *Facts) { f.Rivals = append(found, databases...) }, nil

@@ -8,13 +8,16 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/packaging"
 	"github.com/haobox/haobox/platform"
 )
@@ -53,7 +56,7 @@ func (t *Target) Uninstall(links []string) error {
 	if !t.Complete {
 		return err
 	}
-	return errors.Join(err, t.aliases(t.removeAlias), t.files(t.removeFile),
+	return errors.Join(err, t.removeGuards(), t.aliases(t.removeAlias), t.files(t.removeFile),
 		t.do("remove "+t.binary(), t.removeBinary))
 }
 
@@ -66,6 +69,19 @@ func (t *Target) eachLink(links []string, f func(name string) error) error {
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// removeGuards lets the units of the cluster's services start again. Nothing would permit that any more.
+func (t *Target) removeGuards() (err error) {
+	for _, place := range unitguard.Places() {
+		guarded, failure := place.List(t.FS)
+		err = errors.Join(err, failure)
+		for _, unit := range slices.Sorted(maps.Keys(guarded)) {
+			what := "remove " + place.File(unit) + "; disable that unit if the cluster still runs it elsewhere"
+			err = errors.Join(err, t.do(what, func() error { return place.Remove(t.FS, unit) }))
+		}
+	}
+	return err
 }
 
 // removeFile removes a system file, unless it is configuration. Its second parameter lets it serve as f of files.

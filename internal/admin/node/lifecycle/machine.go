@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -128,12 +129,13 @@ func (h Handlers) Leave(ctx context.Context, in Departure) (r Result, err error)
 	}
 	endWatch := watchCorosync(ctx, env)
 	defer func() { r.Notes = append(r.Notes, endWatch()...) }()
+	clusterGoesOn := in.Extent == forGood && othersRunServices(ctx, env)
 	err = stopDaemons(ctx, env)
 	if err != nil || in.Extent == daemonsOnly {
 		return r, err
 	}
 	if in.Extent == forGood {
-		r.Notes, err = wipe(ctx, env)
+		r.Notes, err = wipe(ctx, env, clusterGoesOn)
 		return r, err
 	}
 	if in.Extent == untilStart {
@@ -197,7 +199,7 @@ func checkOwnCorosync(env platform.Env) error {
 }
 
 // wipe disables the cluster, stops corosync and removes the cluster's files. left is what a person still has to do.
-func wipe(ctx context.Context, env platform.Env) (left []string, err error) {
+func wipe(ctx context.Context, env platform.Env, clusterGoesOn bool) (left []string, err error) {
 	name := clusterName(env)
 	atBoot := slices.Concat(daemonUnits, []string{"haobox-cluster.target", "haobox-cman.service"})
 	err = errors.Join(systemctl(ctx, env, callLimit, "disable", atBoot...), stopCorosync(ctx, env),
@@ -205,9 +207,20 @@ func wipe(ctx context.Context, env platform.Env) (left []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	notes := clustertrust.ReleaseDatabases(env)
+	notes, err := unitguard.Release(ctx, env, clusterGoesOn)
+	if err != nil {
+		return notes, err
+	}
+	notes = append(notes, clustertrust.ReleaseDatabases(env)...)
 	left, err = truststore.WipeOwn(env, name)
 	return append(notes, left...), err
+}
+
+// othersRunServices reports whether this node sees another one whose rgmanager works. When a whole cluster is
+// destroyed, all daemons have stopped before the first node is wiped.
+func othersRunServices(ctx context.Context, env platform.Env) bool {
+	st, err := api.NewClient(env.FS).Status(ctx)
+	return err == nil && slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.RGManager && !n.Local })
 }
 
 // runningDaemon returns the name of a daemon that is running on this machine, or "".

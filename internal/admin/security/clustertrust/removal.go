@@ -27,6 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -261,14 +262,16 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 		return trust.Report{}, truststore.ErrRunning
 	}
 	done := "this machine has no cluster.conf for " + in.Cluster
-	var databases []string
+	var released []string
 	// truststore.Wipe calls this function only if it finds a configuration of the cluster, before it deletes anything.
 	r, err := truststore.Wipe(c.Env, in.Cluster, in.Keep, in.Home, func() error {
 		done = "removed this machine's copies of the configuration, the key and the secrets, and its clients"
 		// Without cluster.conf nothing starts at boot, so a failure does no harm.
 		_ = systemd.Ctl{Runner: c.Env.Runner}.Run(ctx, "disable", "--now", "haobox-cluster.target")
-		databases = ReleaseDatabases(c.Env)
-		return nil
+		const clusterGoesOn = true
+		units, err := unitguard.Release(ctx, c.Env, clusterGoesOn)
+		released = append(units, ReleaseDatabases(c.Env)...)
+		return err
 	})
 	if err != nil {
 		return r, err
@@ -277,7 +280,7 @@ func (c Cluster) Wipe(ctx context.Context, in WipeRequest) (trust.Report, error)
 	if err != nil {
 		r.Left = append(r.Left, err.Error())
 	}
-	r.Done = slices.Concat([]string{done}, databases, inLuci)
+	r.Done = slices.Concat([]string{done}, released, inLuci)
 	return r, nil
 }
 

@@ -145,16 +145,15 @@ func play(t *testing.T, story string) {
 	}
 }
 
-func TestSystemd_RemembersTriggers(t *testing.T) {
+func TestSystemd_StartsRecordedTriggers(t *testing.T) {
 	t.Parallel()
 	for load, want := range map[string]bool{"loaded": true, "masked": false} {
 		units := &agentstest.Systemd{Units: []platform.Unit{
-			{Name: "a.service", Load: "loaded", Active: "active", TriggeredBy: []string{"a.socket"}},
-			{Name: "a.socket", Load: "loaded", Active: "active", File: "enabled"},
+			{Name: "a.service", Load: "loaded", Active: "inactive"},
+			{Name: "a.socket", Load: load, Active: "inactive", File: "disabled"},
 		}}
 		env, a := platformtest.NewEnv(t), initsys.Systemd(units, units.Kill)
-		agentstest.Do(t, env, a, agents.InProcess, "stop", 0, "unit=a")
-		units.Units[0].TriggeredBy, units.Units[1].File, units.Units[1].Load = nil, "disabled", load
+		agentstest.Write(t, env, "var/lib/haobox/triggers/a.service", "a.socket\n")
 		agentstest.Do(t, env, a, agents.InProcess, "start", 0, "unit=a")
 		if slices.Contains(units.Calls, "start a.socket") != want {
 			t.Errorf("with a socket that is %s: %q", load, units.Calls)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -65,6 +66,9 @@ func StartedUnit(files platform.FS, script string) string {
 }
 
 func (s scriptAgent) start(ctx context.Context, c *agents.Call) error {
+	if unit := ScriptUnit(c.Param("file")); IsUnitName(unit) {
+		c.Warn(unitguard.Grant(c.Env.FS, unit))
+	}
 	if units := s.group(ctx, c); units != nil {
 		labelSessions(ctx, c, units)
 	}
@@ -80,6 +84,9 @@ func (s scriptAgent) start(ctx context.Context, c *agents.Call) error {
 }
 
 func (s scriptAgent) stop(ctx context.Context, c *agents.Call) error {
+	if unit := ScriptUnit(c.Param("file")); IsUnitName(unit) {
+		c.Warn(unitguard.Revoke(c.Env.FS, unit))
+	}
 	forgetScriptUnit(c)
 	return s.script.Stop(ctx, c)
 }

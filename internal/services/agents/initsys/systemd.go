@@ -1,8 +1,9 @@
 // This file has the agent systemd. It controls a unit together with its parts, which stop with it, and its triggers:
 // the sockets, timers and paths that can start it. An umbrella is a unit that only starts its parts.
 //
-// A start holds the unit, which means that a shutdown of the node leaves it running until the cluster stops it in the
-// order of the service. A stop releases the hold, and succeeds only when no process and no job of these units is left.
+// A start grants the unit's permit (package unitguard). It also holds the unit, which means that a shutdown of the
+// node leaves it running until the cluster stops it in the order of the service. A stop ends both, and succeeds only
+// when no process and no job of these units is left.
 //
 // A UnitGroup lists its units in three ways. Members are the unit and its parts, and All adds the triggers. needed are
 // those that must work: the unit, and the parts that an umbrella starts. A job is a start or stop that systemd has
@@ -21,6 +22,7 @@ import (
 
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
@@ -69,8 +71,8 @@ func UnitName(name string) string {
 	return name + ".service"
 }
 
-// isUnitName follows systemd.unit(5): letters, digits and ":-_.\@", and at most 255 characters with the suffix.
-func isUnitName(name string) bool {
+// IsUnitName follows systemd.unit(5): letters, digits and ":-_.\@", and at most 255 characters with the suffix.
+func IsUnitName(name string) bool {
 	if name == "" || len(name) > 240 { // This leaves room for a suffix.
 		return false
 	}
@@ -79,7 +81,7 @@ func isUnitName(name string) bool {
 
 func (s systemdAgent) unit(c *agents.Call) (string, error) {
 	name := c.Param("unit")
-	if !isUnitName(name) {
+	if !IsUnitName(name) {
 		return "", c.Misconfigured("parameter unit of %s is %q; it must be the name of a systemd unit",
 			c.Instance(), name)
 	}
@@ -178,6 +180,7 @@ func (s systemdAgent) start(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
+	c.Warn(unitguard.Grant(c.Env.FS, UnitName(c.Param("unit")))) // If the unit needs it, the start fails below.
 	agents.HoldUnit(ctx, c, s.units, g.Unit.Name, unitNames(g.Parts))
 	unit := g.Unit.Name
 	if g.firstFaulty() == nil {
@@ -255,9 +258,12 @@ func (s systemdAgent) runJobs(
 }
 
 func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
-	if _, err := s.unit(c); err != nil {
+	name, err := s.unit(c)
+	if err != nil {
 		return agents.NeverStarted(c, err)
 	}
+	// This comes first, so that nobody can start the unit again between its stop and that of its disk.
+	c.Warn(unitguard.Revoke(c.Env.FS, name))
 	g, err := s.group(ctx, c)
 	if agents.Code(err) == agents.NotInstalled {
 		c.Infof("%v", err)
@@ -270,8 +276,6 @@ func (s systemdAgent) stop(ctx context.Context, c *agents.Call) error {
 	for _, u := range g.Members() {
 		removeRecord(c, u.Name)
 	}
-	// The triggers were not recorded on a node that joined after the cluster took the unit over.
-	c.Warn(g.RememberTriggers(c.Env.FS))
 	if err := s.runJobs(ctx, agents.UnitQueryLimit, s.units.Release, []string{unit}); err != nil {
 		c.Warnf("%v", err) // A hold that remains only delays the stop.
 	}

@@ -57,6 +57,7 @@ func (h *daemonHost) Agent(a executor.RunAgent) rgmanager.Agent {
 	j.Adopting = a.Adopting
 	j.ToleratePauses(h.Conf())
 	h.announceRecovery(a, j)
+	h.permitSiblings(a)
 	j.Grace = a.Call.Node.Grace()
 	subject := prober.ResourceOf(a.Call.Node)
 	// Tell the agent if the previous owner of the service is proven to be off.

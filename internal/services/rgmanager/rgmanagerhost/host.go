@@ -65,6 +65,7 @@ type daemonHost struct {
 	units     *systemd.Cache
 	watch     *resourceWatch
 	queries   queries
+	guards    unitGuards
 	forecasts forecasts
 	lvs       lvsBackup
 	settings  settingsWriter
@@ -182,6 +183,7 @@ func (h *daemonHost) join(e cluster.Engine) error {
 			h.unsaved = append([]api.SavedService{}, saved...)
 		}
 	}
+	h.guards.here = saved
 	h.eventLog.Share(e)
 	h.d.AnswerAboutRestarts(h.ctx, e)
 	settings := h.loadSettings()
@@ -197,7 +199,7 @@ func (h *daemonHost) join(e cluster.Engine) error {
 		return err
 	}
 	checkGuards := h.startGuardWatch()
-	h.d.OnReload(func(*config.Config) { h.Reload(); h.scheduleInspection(); checkGuards() })
+	h.d.OnReload(func(*config.Config) { h.Reload(); checkGuards() })
 	h.d.StayResident() // It locks the program in memory if the storage may pause.
 	h.scheduleInspection()
 	h.After(startPatience, h.endStartIfWaiting)
@@ -316,6 +318,8 @@ func (h *daemonHost) Do(a executor.Action) {
 		h.checks.Forget(a.Service)
 	case executor.Save:
 		h.saveServices(a.Services)
+		h.guards.here = a.Services
+		h.alignPermits()
 	case executor.Leave: // The daemon passes it on only if no service may be running here.
 		if err := daemon.MarkIdle(h.d.Env.FS); err != nil {
 			h.d.Warnf("record that no service is running on this node: %v", err)
@@ -366,9 +370,10 @@ func (h *daemonHost) Stepped() {
 		h.refreshedAt = now
 		h.d.Loop.Post(h.refresh)
 	}
-	if h.lvs.resources != h.Resources() { // A new configuration was loaded, so the load balancers may differ.
+	if h.lvs.resources != h.Resources() { // A new configuration may have other load balancers and units.
 		h.lvs.resources = h.Resources()
 		h.keepLVSBackup()
+		h.d.Loop.Post(h.scheduleInspection)
 	}
 	if !h.ready && h.Core().Ready() {
 		h.ready = true

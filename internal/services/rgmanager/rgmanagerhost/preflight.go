@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -33,13 +34,13 @@ import (
 // Questions normally travel through the cluster engine, where they could be forged. A question about health checks may
 // contain commands that run as root. It therefore uses the authenticated node API if the cluster has a secret.
 //
-// Before a change, a question with TakeOver has the members stop and disable the systemd units of new resources, and
+// Before a change, a question with TakeOver has the members guard and stop the systemd units of new resources, and
 // one with GiveBack undoes that. The "loop" is the daemon's event loop. Only it may use the core, so other goroutines
 // go through whenManaging, which runs a function there and fails while rgmanager is still starting.
 
 // servePreflight has all members check the services that a new configuration adds or changes.
 func (h *daemonHost) servePreflight(ctx context.Context, in *api.PreflightRequest) (any, error) {
-	if in.GiveBack != 0 { // This is the config_version of a change that has not become active.
+	if in.GiveBack != 0 { // This is the config_version of a change that has ended.
 		return preflight.GiveBack(ctx, in.GiveBack, h.askPreflight)
 	}
 	doc, err := config.Parse("the new configuration", []byte(in.Config))
@@ -113,8 +114,8 @@ func (h *daemonHost) answerQuestion(
 	if q.Comparison != nil {
 		node.Packages, node.Secret = &h.readiness.inventory.packages, localnode.Secret(h.d.Env, conf)
 	}
-	if q.GiveBack { // A unit cannot start PostgreSQL on data that the cluster still guards against other starts.
-		return append(h.releaseGuards(ctx), node.Answer(ctx, q)...)
+	if q.GiveBack { // Nothing can start while the cluster still guards its unit, or the data of PostgreSQL.
+		return slices.Concat(h.releaseGuards(ctx), h.keepGuards(ctx, node.Node), node.Answer(ctx, q))
 	}
 	return node.Answer(ctx, q)
 }

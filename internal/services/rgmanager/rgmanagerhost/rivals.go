@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -20,7 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/util/severity"
 )
 
-// A "rival" is anything that would start a resource outside the cluster's control, such as an enabled systemd unit or
+// A "rival" is anything that would start a resource outside the cluster's control, such as a running systemd unit or
 // a line in fstab. A "claim" is a unit or a mount that only the cluster may start. An "inspection" searches this host
 // for the rivals of all claims. It runs regularly, and whenever a node asks.
 //
@@ -57,9 +56,6 @@ type queries struct {
 	inspecting bool
 	// stopTimer cancels the next periodic inspection. It is nil before the first.
 	stopTimer func()
-	// units are the claims of systemd resources, and watchUnits begins to watch them; see accidents.go.
-	units      []rivals.Claim
-	watchUnits sync.Once
 }
 
 // An inspection is what this host was found to have at some time, for the resources of one configuration.
@@ -201,7 +197,7 @@ func (h *daemonHost) inspect() {
 	if resources != nil {
 		claims = rivals.Claims(resources, h.Name())
 	}
-	h.watchClaimedUnits(claims)
+	h.alignPermits() // A unit that is running here needs its permit before it gets its guard.
 	node := rivals.ThisNode(h.d.Env, h.Name())
 	node.Units = h.units.NewSurvey()
 	go func() {
@@ -210,6 +206,9 @@ func (h *daemonHost) inspect() {
 		var found []api.Finding
 		if len(claims) > 0 {
 			found = node.Inspect(ctx, claims)
+		}
+		if resources != nil {
+			found = append(found, h.keepGuards(h.ctx, node)...)
 		}
 		if err := daemon.NoteRivals(h.d.Env.FS, found); err != nil {
 			h.d.Debugf("record what starts resources outside the cluster: %v", err)

@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -124,6 +125,10 @@ func (r *run) refuseIfFinal() error {
 func (r *run) restorePacemaker(ctx context.Context) error {
 	err := r.remove(config.Path, config.Path+".old")
 	if err != nil {
+		return err
+	}
+	// With their guards, Pacemaker could not start the units.
+	if err := unitguard.RemoveAll(ctx, r.Env); err != nil {
 		return err
 	}
 	// Forget removes the files that haobox has derived from cluster.conf. It reports a failure only as a notice.
