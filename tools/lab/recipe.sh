@@ -91,7 +91,7 @@ recipe() {
 	grep -q '^Can lose n1 or n2' "$TMP/status" || fails "status makes no promise"
 	if grep 'never run' "$TMP/status"; then fails "status has missed the trial"; fi
 
-	type_line "n1# systemctl restart $unit"
+	type_line "all# systemctl restart $unit"
 	undisturbed restart
 
 	reinstall=$(sed -n 's/^all# apt-get install /all# apt-get install --reinstall /p' "$TMP/recipe")

@@ -53,8 +53,6 @@ type databaseState struct {
 	rows string
 	// newRows counts the rows that were acknowledged since the last round.
 	newRows int
-	// enabled are the nodes on which the package's unit starts at boot.
-	enabled []string
 	// broken is a rule that the cluster has broken while the faults lasted.
 	broken error
 }

@@ -12,7 +12,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"time"
 )
 
@@ -68,7 +67,6 @@ func (r *round) foreignBoot(s step) error {
 		dropIns, fmt.Sprintf(untilRepair, "hold."+node))
 	if starter == "unit" {
 		prepare += "; /lab/dba enable"
-		r.enabled = append(r.enabled, node)
 	}
 	if err := r.on(node, prepare); err != nil {
 		return err
@@ -89,11 +87,6 @@ func (r *round) foreignBoot(s step) error {
 	_, err = r.lab.exec(node, foreignLimit, "/lab/dba start "+starter)
 	r.sleep(exposure)
 	return err
-}
-
-// disableUnits takes back what foreignBoot has enabled, because haobox status warns of it.
-func (o *operator) disableUnits() {
-	o.enabled = slices.DeleteFunc(o.enabled, func(n string) bool { return o.on(n, "/lab/dba disable") == nil })
 }
 
 // slowLink slows the WAL on its way to a standby, or from the primary to all of them. Nothing else is slowed.

@@ -54,7 +54,6 @@ func (o *operator) attend() error {
 		// Each command that takes something back is typed until it succeeds.
 		o.undo = slices.DeleteFunc(o.undo, func(line string) bool { return o.on(o.console(), line) == nil })
 		o.activateAgain()
-		o.disableUnits()
 		o.repairDatabase()
 		o.proveSuspects()
 		o.tried = time.Now()
@@ -67,9 +66,6 @@ func (o *operator) attend() error {
 	}
 	if len(o.undo) > 0 {
 		return fmt.Errorf("%q fails", o.undo[0])
-	}
-	if len(o.enabled) > 0 {
-		return fmt.Errorf("the unit of PostgreSQL cannot be disabled on %s", o.enabled[0])
 	}
 	// If the round has disturbed the network (mustHeal), corosync notices a lost token only after its timeout, and a
 	// fencing may follow.
