@@ -234,6 +234,13 @@ func TestSockets(t *testing.T) {
 	}
 }
 
+func TestSockets_SlowServer(t *testing.T) {
+	r := newRig(t, "", Target{})
+	r.run(40, Passed, api.HealthUnknown)
+	r.sockets = []string{"0.0.0.0:3306"} // within the grace period
+	r.run(10, Passed, api.HealthPassing)
+}
+
 func TestSockets_PageThatNeverAnswered(t *testing.T) {
 	r := newRig(t, "", Target{})
 	r.sockets = []string{"192.0.2.2:8443"}

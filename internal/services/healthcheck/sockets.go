@@ -24,7 +24,8 @@ import (
 // choice: the time for which a start must hold.
 const relearnLimit = 20 * time.Second
 
-// settleLimit is how long a port that opens after relearnLimit must stay to make a server of a service. Our choice.
+// settleLimit is how long a port that opens after the grace period must stay to make a server of a service. Our
+// choice.
 const settleLimit = 5 * time.Minute
 
 // scanRest is the pause after a scan, as a multiple of the time that the scan has taken. Our choice: when many
@@ -207,14 +208,14 @@ func (w *watch) forClients(all []Listener) []Listener {
 }
 
 // notePorts updates Report.Ports. A further port counts when two scans have seen it, so that those of single transfers
-// are left out. The last known ports stay while there are none. A service that has started without ports may be a job
-// that listens now and then, so it becomes a server only when it has listened for settleLimit.
+// are left out. The last known ports stay while there are none. A service that has had no port for its grace period
+// may be a job that listens now and then, so it becomes a server only when it has listened for settleLimit.
 func (w *watch) notePorts(all []Listener, age time.Duration) {
 	if len(all) == 0 {
 		w.sockets.closedAtAge = age
 	}
 	closed := w.sockets.closedAtAge
-	mayBeJob := len(w.report.Ports) == 0 && closed >= relearnLimit && !w.Check.Configured()
+	mayBeJob := len(w.report.Ports) == 0 && closed >= max(relearnLimit, w.Check.Grace) && !w.Check.Configured()
 	if mayBeJob && age-closed < settleLimit {
 		return
 	}
