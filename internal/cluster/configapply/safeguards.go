@@ -75,6 +75,8 @@ type Handover interface {
 	Copy(ctx context.Context, progress func(line string)) ([]string, error)
 	// Place tells rgmanager where the new services should start.
 	Place(ctx context.Context)
+	// Prove follows the start of the new services. It names one that does not serve as its application did before.
+	Prove(ctx context.Context, progress func(line string)) (down, reason string)
 	// End is called when the change is over, whatever has become of it. It returns warnings about the copies.
 	End(ctx context.Context, outcome confchange.Outcome) []string
 }

@@ -296,6 +296,10 @@ func (t *transaction) conclude(ctx context.Context, a *activation, activationErr
 		t.endPending(t.pending.Version)
 		return t.unverified(a, activationErr, errors.New("rgmanager has exited on this node; "+goesOn))
 	}
+	allRun := v.Down == "" && v.Unknown == nil
+	if allRun && t.handover != nil {
+		v.Down, v.Reason = t.handover.Prove(ctx, func(line string) { t.notify(Stage, line) })
+	}
 	result, err := t.actOnVerdict(ctx, a, v, activationErr)
 	t.end(ctx, result)
 	return err

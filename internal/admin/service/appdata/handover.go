@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/rivals"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -43,6 +44,9 @@ type Handover struct {
 type plannedService struct {
 	facts
 	plan
+	// before is the footprint of the application on node, and observer takes the later ones.
+	before   verify.Footprint
+	observer Observer
 }
 
 // peersOf returns the client for the calls to all nodes. It serves those to this node in this process.
@@ -70,7 +74,9 @@ func Plan(ctx context.Context, env platform.Env, c configapply.Candidate) *Hando
 		h.Problems = append(h.Problems, p.problems...)
 		h.Warnings = append(h.Warnings, p.warnings...)
 		if p.problems == nil {
-			h.services = append(h.services, plannedService{f, p})
+			planned := plannedService{facts: f, plan: p}
+			h.noteServer(ctx, c.New, &planned)
+			h.services = append(h.services, planned)
 		}
 	}
 	return h

@@ -25,3 +25,6 @@ func New(platform.Env, agents.Machine) *Prober { return new(Prober) }
 func (*Prober) Check(context.Context, resource.HealthCheck) healthcheck.Result {
 	return healthcheck.Result{Outcome: healthcheck.Unknown, Text: "only a Linux node can run it"}
 }
+
+// HasBacklog needs Linux.
+func HasBacklog([]uint16) bool { return false }

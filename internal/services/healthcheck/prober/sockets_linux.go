@@ -21,9 +21,11 @@ import (
 const (
 	listening = 1 << unix.BPF_TCP_LISTEN
 	connected = 1<<unix.BPF_TCP_ESTABLISHED | 1<<unix.BPF_TCP_CLOSE_WAIT
+	// unconnected is the state of a UDP socket that takes datagrams from anybody.
+	unconnected = 1 << unix.BPF_TCP_CLOSE
 )
 
-// socket is a TCP socket of this network namespace.
+// socket is a socket of this network namespace.
 type socket struct {
 	local, remote netip.AddrPort
 	// inode is 0 for a connection that has not been accepted.
@@ -108,15 +110,18 @@ func parseDiagMessage(m []byte, addressSize int) socket {
 	}
 }
 
-// procSockets reads the tables of proc_net(5).
-func procSockets(states uint32) (all []socket, err error) {
+// procSockets reads the TCP tables of proc_net(5).
+func procSockets(states uint32) ([]socket, error) { return procTable("tcp", states) }
+
+// procTable reads the tables of one protocol, "tcp" or "udp", which have the same columns.
+func procTable(protocol string, states uint32) (all []socket, err error) {
 	number := func(text string, base int) uint32 {
 		n, _ := strconv.ParseUint(text, base, 32) // It is 0 for the heading.
 		return uint32(n)
 	}
-	for _, table := range []string{"tcp", "tcp6"} {
+	for _, table := range []string{protocol, protocol + "6"} {
 		file, err := os.Open("/proc/net/" + table)
-		if table == "tcp6" && errors.Is(err, fs.ErrNotExist) {
+		if table != protocol && errors.Is(err, fs.ErrNotExist) {
 			break // The kernel has no IPv6.
 		}
 		if err != nil {
