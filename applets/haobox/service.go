@@ -191,7 +191,7 @@ func (sc serviceCommands) edit(
 	result, err := sc.takeOffer(c, in, first.Offer)
 	// The first request has stayed in force, so its change is the one to report.
 	if !first.Offer.Repeat {
-		result.Change, result.Trials = first.Change, first.Trials
+		result.Change, result.Trials, result.ProposedCheck = first.Change, first.Trials, first.ProposedCheck
 	}
 	return result, err
 }

@@ -65,11 +65,14 @@ func (o Operator) confirmCopy(offers []string) error {
 	for _, line := range offers {
 		plan = append(plan, "this will "+line)
 	}
+	if o.sequel != nil {
+		plan = append(plan, o.sequel()...)
+	}
 	return o.Confirm("Copy the files? (--data-from NODE names the source; --data-from disk starts without them.)",
 		plan...)
 }
 
-// Add defines a service, waits until it runs, tries it on the other nodes, and gives it a health check. It may be
+// Add defines a service, waits until it runs, gives it a health check, and tries it on the other nodes. It may be
 // repeated: a service that exists with the same settings is left as it is.
 func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	spec, err := in.newSpec()
@@ -90,20 +93,29 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	}
 	spec.olderMember = st.OlderMember
 	var added definition
+	var before footprints
+	o.sequel = func() []string { return in.plannedTrial(added) }
 	change, err := o.change(ctx, spec, o.Options.Check, func(doc *xmldoc.Document) error {
 		err := spec.add(doc, name)
 		added, _ = find(doc, name) // It is there, whether it is new or not.
+		if err == nil && !o.Options.Check {
+			before = o.observe(added).LookAll(ctx, allowedNodes(added))
+		}
 		return err
 	})
 	if err != nil || o.Options.Check {
-		change.Interruptions = append(change.Interruptions, in.plannedTrial(change, added)...)
+		if change.Changed {
+			change.Interruptions = append(change.Interruptions, o.sequel()...)
+		}
 		return Result{Name: name, Changed: change.Changed, Change: &change}, err
 	}
 	s, err := o.settle(ctx, added.id())
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := o.startAdded(ctx, name, added, s, change.Changed)
+	// The ports are needed for the trial and for the check. A repeated command does neither.
+	patient := change.Changed && (!in.NoTrial || !spec.ChoosesCheck())
+	result, err := o.startAdded(ctx, name, added, s, change.Changed, patience{forSlowServer: patient, before: before})
 	if err == nil {
 		o.warnOfLocalState(ctx, added, result.Node, change.Notes)
 		err = o.offerPorts(ctx, added, spec, nil, &result)
@@ -112,15 +124,21 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 	if err != nil && result.Offer == nil { // An error that comes with an offer does not prevent the trial.
 		return result, err
 	}
-	// A repeated command must not interrupt a service that has clients by now.
-	if change.Changed && !in.NoTrial {
-		if failure := o.tryOnEachNode(ctx, added, &result); failure != nil {
-			result.Offer = nil // A client would take its success for that of the command.
-			return result, errors.Join(failure, err)
-		}
-	}
+	// The check comes first, so that the trial has it, and so that a service keeps it whose trial fails.
+	var failure error
 	if !spec.ChoosesCheck() {
-		err = errors.Join(err, h.addCheck(ctx, in, &result))
+		failure = h.addCheck(ctx, in, &result)
+	}
+	// A repeated command must not interrupt a service that has clients by now.
+	if failure == nil && change.Changed && !in.NoTrial {
+		if in.DataFrom == confchange.FromDisk {
+			before = before.withoutFiles()
+		}
+		failure = o.tryOnEachNode(ctx, added, before, &result)
+	}
+	if failure != nil {
+		result.Offer = nil // A client would take its success for that of the command.
+		return result, errors.Join(failure, err)
 	}
 	return result, err
 }
@@ -128,7 +146,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 // startAdded sees to it that the service of an Add is running. s is its state at rest. isNew is false if the service
 // was in cluster.conf before, because the user has repeated the command.
 func (o Operator) startAdded(
-	ctx context.Context, name string, added definition, s *api.Service, isNew bool,
+	ctx context.Context, name string, added definition, s *api.Service, isNew bool, p patience,
 ) (Result, error) {
 	// Reason is the service's last failure. A stop by a person clears it.
 	stoppedByPerson := s.State == api.ServiceDisabled && s.Reason == ""
@@ -141,22 +159,22 @@ func (o Operator) startAdded(
 			`%s already exists, but an administrator has stopped it; run "haobox service start %s"`,
 			name, shell.Word(name))
 	case s.Up(), s.State == api.ServiceFailed, isNew && s.Reason != "":
-		return o.proveNew(ctx, added, isNew) // The cluster has acted by itself, so only the outcome is checked.
+		return o.proveNew(ctx, added, isNew, p) // The cluster has acted by itself, so only the outcome is checked.
 	}
 	if err := o.enable(ctx, s.Name, anyNode); err != nil {
 		return resultOf(s, isNew), err
 	}
-	return o.proveNew(ctx, added, didChange)
+	return o.proveNew(ctx, added, didChange, p)
 }
 
 // proveNew proves that a service which has just been added is running. Unlike proveRunning, it accepts that other
 // nodes cannot reach the service, because its port may be opened next. changed becomes Result.Changed.
-func (o Operator) proveNew(ctx context.Context, d definition, changed bool) (Result, error) {
+func (o Operator) proveNew(ctx context.Context, d definition, changed bool, p patience) (Result, error) {
 	top := config.Decode(d.doc).Set(resource.Builtin()).ByID(d.id())
 	if top == nil { // It cannot be read with the built-in rules alone, so there is no tree to take its ports from.
 		return o.proveRunning(ctx, d.id(), anyNode, changed)
 	}
-	if err := o.awaitPorts(ctx, top); err != nil {
+	if err := o.awaitPorts(ctx, top, o.observe(d), p); err != nil {
 		return Result{}, err
 	}
 	s, err := o.proveStarted(ctx, d.id())

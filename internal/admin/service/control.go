@@ -65,6 +65,8 @@ type Operator struct {
 	NoMigration bool
 	// dryRun ends Start, Stop, Restart and Move with errWouldAct, before they change anything.
 	dryRun bool
+	// sequel says what the command will do after its change, for the question that comes before. It may be nil.
+	sequel func() []string
 }
 
 // NewOperator returns the Operator for the call of ctx. Outside a call it reports no progress, and refuses whatever

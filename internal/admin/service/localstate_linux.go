@@ -18,3 +18,8 @@ func (o Operator) warnOfLocalState(ctx context.Context, d definition, node strin
 		}
 	}
 }
+
+// observe returns the observer of a service, which need not have been added yet.
+func (o Operator) observe(d definition) observer {
+	return appdata.Observe(o.Cluster.Env, config.Decode(d.doc), d.id())
+}

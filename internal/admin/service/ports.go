@@ -1,47 +1,71 @@
-// This file waits until a new service listens, so that its ports are known and can be opened in the firewall.
+// This file waits until a new service listens, so that its ports are known for its check, its trial and the
+// firewall.
 
 package service
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/internal/services/healthcheck"
+	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/shell"
-	"github.com/haobox/haobox/platform"
 )
 
-// bindLimit is how long the command waits for a new service without a health check to listen. Our choice: most servers
-// need less than a second, and a service that never listens delays the command by the whole limit.
+// bindLimit is how long the command waits for a port of a new service that is not known to be starting. Our choice:
+// most servers need less than a second, and a service that never listens delays the command by the whole limit.
 const bindLimit = 5 * time.Second
 
-// awaitPorts waits briefly until a service that has just started is seen to listen. top is the root of its
-// resource tree. If firewalld may keep clients from its address until its ports are known, it waits for as long as the
-// service may take to start, which is the grace period of its health check. It is no error if the service never
-// listens.
-func (o Operator) awaitPorts(ctx context.Context, top *resource.Node) error {
-	st, err := o.status(ctx)
-	if err != nil {
+// learnLimit is how long the cluster may take to report a port that is open. A further one needs two scans.
+const learnLimit = 2*healthcheck.WatchInterval + time.Second
+
+// patience says how long to wait for the ports of a new service.
+type patience struct {
+	// forSlowServer says that the command needs them, and so gives a server its grace period.
+	forSlowServer bool
+	// before has the server on each node from before the change.
+	before footprints
+}
+
+// awaitPorts waits until the cluster knows the TCP ports of a service that has just started. top is the root of its
+// resource tree. A server that has no port yet gets the grace period of its health check, unless it has done without
+// one for that long before. It is an error if the service fails meanwhile, but not if it never listens.
+func (o Operator) awaitPorts(ctx context.Context, top *resource.Node, server observer, p patience) error {
+	st, started, err := o.serviceStatus(ctx, top.ID())
+	if err != nil || !expectsPorts(top, started) {
 		return err
 	}
-	name, limit, told := shortName(top.ID()), bindLimit, false
+	name, grace := shortName(top.ID()), top.HealthCheck().Grace
+	node := firstOwner(started)
 	// cluster.conf names no ports to open, and the user has not declined to open any.
-	mayBeBlocked := hasFirewalld(st) && !o.NoFirewall && top.OpenPorts() == nil
-	if mayBeBlocked && top.Addresses() != nil {
-		limit = max(limit, top.HealthCheck().Grace)
-	}
-	limit = min(limit, o.Wait)
-	for waited := range platform.Poll(ctx, o.Clock, lookPause, limit) {
+	mayBeBlocked := isServer(top) && hasFirewalld(st) && !o.NoFirewall && top.OpenPorts() == nil
+	before := p.before.of(node)
+	needsNone := before.Running && len(before.Ports) == 0 && before.Age > grace
+	w := portWait{grace: grace, server: isServer(top), patient: p.forSlowServer && !needsNone}
+	w.needsTCP = mayBeBlocked && top.Addresses() != nil
+	told := false
+	for waited := range o.poll(ctx) {
+		seen, _ := server.Look(ctx, node) // Without it, the status alone decides.
 		_, s, err := o.serviceStatus(ctx, top.ID())
 		if err != nil {
 			return err
 		}
-		mayStillBind := len(s.Health.Ports) == 0 && s.Up() && expectsPorts(top)
-		if !mayStillBind {
+		if verify.Since(started).HasFailed(s) {
+			return fmt.Errorf("%s was added, but has failed during its start: %w", name, verify.StillRuns(started, s))
+		}
+		limit := w.limit(waited, seen, s.Health.Ports)
+		over := waited >= limit
+		if !s.Up() || over && len(s.Health.Ports) > 0 {
 			return nil
 		}
-		if waited > quietTime && !told {
+		if over {
+			break
+		}
+		if waited > quietTime && !told && len(seen.Ports) == 0 {
 			told = true
 			o.Progress(fmt.Sprintf("waiting up to %.0f s for %s to listen on a port", limit.Seconds(), name))
 		}
@@ -53,18 +77,53 @@ func (o Operator) awaitPorts(ctx context.Context, top *resource.Node) error {
 	return ctx.Err()
 }
 
-// expectsPorts reports whether it is worth waiting for a service to listen. The service must have an application, and
-// its sockets must be watched. One with a configured health check has passed that already, and needs no wait. A script
-// or an OCF agent can be anything, so it counts as a server only if the service also has an IP address.
-func expectsPorts(top *resource.Node) (expects bool) {
+// portWait decides how long awaitPorts waits.
+type portWait struct {
+	grace time.Duration
+	// server is the result of isServer.
+	server bool
+	// patient says that a server without any port gets the grace period. needsTCP says that any service does until it
+	// has a TCP port, because firewalld would keep clients from one that comes later.
+	patient, needsTCP bool
+	// closedAt is when the server was last seen without a TCP port for its clients.
+	closedAt time.Duration
+}
+
+// limit returns for how long the wait lasts in all, given one look. learned are the ports that the cluster knows.
+func (w *portWait) limit(waited time.Duration, seen verify.Footprint, learned []uint16) time.Duration {
+	open := slices.DeleteFunc(slices.Clone(seen.Ports), func(p verify.Port) bool { return p.UDP || p.Loopback })
+	if len(open) == 0 {
+		w.closedAt = waited
+	}
+	starting := seen.Running && len(seen.Ports) == 0
+	switch {
+	// The cluster never learns a port that is bound to the node's own address, so this needs a limit too.
+	case slices.ContainsFunc(open, func(p verify.Port) bool { return !slices.Contains(learned, p.Number) }):
+		return w.closedAt + learnLimit
+	case len(learned) > 0, !w.server && !starting:
+		return 0
+	case w.needsTCP, w.server && w.patient && starting:
+		return max(bindLimit, w.grace)
+	}
+	return bindLimit
+}
+
+// expectsPorts reports whether it is worth waiting for a service to listen. Its sockets must be watched. One with a
+// configured health check has passed that already, and needs no wait.
+func expectsPorts(top *resource.Node, s *api.Service) bool {
 	check := top.HealthCheck()
+	return s.Up() && top.HasApplication() && check.Sockets && !check.Configured()
+}
+
+// isServer reports whether a service has an application that is meant for clients. A script or an OCF agent can be
+// anything, so it counts only if the service also has an IP address.
+func isServer(top *resource.Node) (found bool) {
 	top.All(func(n *resource.Node) {
 		kind := n.Resource.Rule.Type
 		generic := kind == "script" || kind == "ocf"
-		isServer := check.Address.IsValid() || !generic
-		if n.IsApplication() && isServer {
-			expects = true
+		if n.IsApplication() && (!generic || top.Addresses() != nil) {
+			found = true
 		}
 	})
-	return expects && check.Sockets && !check.Configured()
+	return found
 }

@@ -14,10 +14,15 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/healthcheck"
 	"github.com/haobox/haobox/internal/services/healthcheck/prober"
+	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/shell"
+	"github.com/haobox/haobox/platform"
 )
 
 const (
@@ -30,31 +35,43 @@ const (
 	withoutStartPage = "200-399,401-405"
 )
 
-// proposal is a check that has passed. The zero value is none. url has no host, as in "tcp://:80", which in
-// cluster.conf means the service's own address. status has the accepted HTTP statuses, and is "" for the default.
-type proposal struct{ url, status, ca string }
+// FindOwnCheck is a question between members. The owner of a service answers it, because a firewall may keep the other
+// nodes from the ports.
+var FindOwnCheck = rpc.Operation[Name, proposal]{
+	Name: "member.find-check", Permission: access.Root, ReadOnly: true, Limit: rpc.WaitLimit,
+	Summary: "Find the best health check that a service on this node passes.",
+}
+
+// proposal is a check that has passed. The zero value is none.
+type proposal struct {
+	// URL has no host, as in "tcp://:80", which in cluster.conf means the service's own address.
+	URL string `json:"url,omitempty"`
+	// Status has the accepted HTTP statuses, and is "" for the default.
+	Status string `json:"status,omitempty"`
+	CA     string `json:"ca,omitempty"`
+}
 
 // options returns the proposal as options of "haobox service set".
 func (p proposal) options() string {
-	text := "--health " + p.url
-	if p.status != "" {
-		text += " --health-status " + p.status
+	text := "--health " + p.URL
+	if p.Status != "" {
+		text += " --health-status " + p.Status
 	}
-	if p.ca != "" {
-		text += " --health-ca " + p.ca
+	if p.CA != "" {
+		text += " --health-ca " + p.CA
 	}
 	return text
 }
 
 // rank is lower for a check that proves more.
 func (p proposal) rank() int {
-	isPage := strings.HasPrefix(p.url, "http")
+	isPage := strings.HasPrefix(p.URL, "http")
 	switch {
-	case isPage && p.status == "":
+	case isPage && p.Status == "":
 		return 0
 	case isPage:
 		return 1
-	case p.url != "":
+	case p.URL != "":
 		return 2
 	}
 	return 3
@@ -67,10 +84,10 @@ func tryPort(ctx context.Context, host string, port uint16) proposal {
 	rejected := false
 	// ask tries a proposal from this machine, so it has to put the host into the URL.
 	ask := func(p proposal) healthcheck.Result {
-		url := strings.Replace(p.url, ":"+number, net.JoinHostPort(host, number), 1)
-		return prober.Ask(ctx, resource.HealthCheck{URL: url, Status: p.status, CA: p.ca, Timeout: tryLimit})
+		url := strings.Replace(p.URL, ":"+number, net.JoinHostPort(host, number), 1)
+		return prober.Ask(ctx, resource.HealthCheck{URL: url, Status: p.Status, CA: p.CA, Timeout: tryLimit})
 	}
-	tcp := proposal{url: "tcp://:" + number}
+	tcp := proposal{URL: "tcp://:" + number}
 	if ask(tcp).Outcome != healthcheck.Passed {
 		return proposal{}
 	}
@@ -78,11 +95,11 @@ func tryPort(ctx context.Context, host string, port uint16) proposal {
 		return tcp
 	}
 	for _, p := range []proposal{
-		{url: "http://:" + number + "/"}, {url: "https://:" + number + "/", ca: resource.NoCA},
+		{URL: "http://:" + number + "/"}, {URL: "https://:" + number + "/", CA: resource.NoCA},
 	} {
 		result := ask(p)
 		if result.Status != 0 { // It speaks HTTP, but the status is wrong.
-			rejected, p.status = true, withoutStartPage
+			rejected, p.Status = true, withoutStartPage
 			result = ask(p)
 		}
 		if result.Outcome == healthcheck.Passed {
@@ -104,7 +121,50 @@ func bestCheck(ctx context.Context, host string, h api.ServiceHealth) proposal {
 		tries.Go(func() { all[i] = tryPort(ctx, host, port) })
 	}
 	tries.Wait()
-	return cmp.Or(slices.MinFunc(all, func(a, b proposal) int { return a.rank() - b.rank() }), proposal{url: h.Page})
+	return cmp.Or(slices.MinFunc(all, func(a, b proposal) int { return a.rank() - b.rank() }), proposal{URL: h.Page})
+}
+
+// bestCheckOnceServing is bestCheck for a server on this node. Some servers open their ports long before they accept
+// connections, and would get a mere TCP check then. So it tries again, for up to limit, while its own connections wait.
+func bestCheckOnceServing(
+	ctx context.Context, clock platform.Clock, host string, h api.ServiceHealth, limit time.Duration,
+) (p proposal) {
+	for range platform.Poll(ctx, clock, lookPause, limit) {
+		waited := prober.HasBacklog(h.Ports) // The server may catch up between an attempt and the look after it.
+		p = bestCheck(ctx, host, h)
+		serves := !waited && !prober.HasBacklog(h.Ports)
+		if serves || strings.HasPrefix(p.URL, "http") {
+			break
+		}
+	}
+	return p
+}
+
+// FindOwnCheck tries the ports of a service from this node.
+func (h Handlers) FindOwnCheck(ctx context.Context, in Name) (proposal, error) {
+	doc, st, err := h.read(ctx)
+	if err != nil {
+		return proposal{}, err
+	}
+	s := st.Summary(in.Service)
+	if s == nil || len(s.Health.Ports) == 0 {
+		return proposal{}, nil
+	}
+	// The ports are tried at the first address of the service, or else on its node.
+	host, grace := firstOwner(s), resource.DefaultHealthGrace
+	if top := resource.Load(resource.Builtin().Clone(), doc.Root).ByID(s.Name); top != nil {
+		grace = top.HealthCheck().Grace
+		if len(top.Addresses()) > 0 {
+			host = top.HealthCheck().Address.String()
+		}
+	}
+	return bestCheckOnceServing(ctx, h.Node.Env.Clock, host, s.Health, grace), ctx.Err()
+}
+
+// firstOwner returns the node of a service. For a clone, OwnerName lists all of them.
+func firstOwner(s *api.Service) string {
+	node, _, _ := strings.Cut(s.OwnerName, ",")
+	return node
 }
 
 // ProposedCheck is a health check that a service passes. It is empty if the service needs none, or none fits.
@@ -157,15 +217,15 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 	if s.Health.Check != "" || len(s.Health.Ports) == 0 {
 		return out, nil
 	}
-	// The ports are tried at the first address of the service, or else on its node. OwnerName lists all nodes of a
-	// clone, and the first one is taken.
-	host, _, _ := strings.Cut(s.OwnerName, ",")
-	top := resource.Load(resource.Builtin().Clone(), doc.Root).ByID(s.Name)
-	if top != nil && len(top.Addresses()) > 0 {
-		host = top.HealthCheck().Address.String()
+	own := rpc.Table{FindOwnCheck.Handle(h.FindOwnCheck)}
+	owner := peer.Client{Env: h.Node.Env, Conf: config.Decode(doc), Local: own}.Node(firstOwner(s))
+	p, err := FindOwnCheck.Call(ctx, owner, Name{s.Name})
+	if err != nil { // The ports may be open to this node too.
+		if p, err = h.FindOwnCheck(ctx, Name{s.Name}); err != nil {
+			return out, err
+		}
 	}
-	p := bestCheck(ctx, host, s.Health)
-	settings := []Setting{{"health", p.url}, {"health-status", p.status}, {"health-ca", p.ca}}
+	settings := []Setting{{"health", p.URL}, {"health-status", p.Status}, {"health-ca", p.CA}}
 	spec, err := parseSpec(settings) // It refuses an empty URL, so it fails if no check was found.
 	if err == nil {
 		// A dry run of the change tries the check on the node where it would run.
@@ -178,7 +238,7 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 			"the option --health URL or --health-command COMMAND.", shell.Word(in.Service)))
 		return out, ctx.Err() // To find no check is not an error, unless the search was interrupted.
 	}
-	if strings.HasPrefix(p.url, "tcp") {
+	if strings.HasPrefix(p.URL, "tcp") {
 		o.Progress("A TCP check only shows that it accepts connections; --health-command can ask the server itself.")
 	}
 	question := fmt.Sprintf(`The check "%s" passes. Add it?`, p.options())

@@ -352,7 +352,11 @@ func (r servicePages) additionNotices(out service.Result, dryRun bool) (all []no
 		add(good, "Service "+out.Name+" is running on "+out.Node+".")
 	}
 	for _, t := range out.Trials {
-		add(idle, "Service "+t.Describe(out.Name)+".")
+		l := idle
+		if t.Outcome == service.TrialUnproven {
+			l = busy
+		}
+		add(l, "Service "+t.Describe(out.Name)+".")
 	}
 	if out.Change != nil {
 		for _, text := range out.Change.Notes {

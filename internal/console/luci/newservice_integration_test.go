@@ -38,7 +38,7 @@ func TestNewService(t *testing.T) {
 	b.fill("Depends On", "", "URL", "ftp://x").click("Dry Run").marks("health", "ftp")
 	b.fill("URL", "").click("Dry Run").sees("would accept shop")
 	nodes[0].has(t, "!shop")
-	b.click("Add and Start").sees("shop is running on n2", "shop works on n1")
+	b.click("Add and Start").sees("shop is running on n2", "shop is unproven on n1", "!shop works")
 
 	nodes[1].Write(agents.OutputFile("script", "db"), "order 4711 with fence-hush\n")
 	b.open("/cluster/c/services/shop").awaits("Since it was added", "100%", "order 4711", "!hush", "!incomplete")
