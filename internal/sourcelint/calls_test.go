@@ -22,6 +22,7 @@ var hostNameReaders = map[string]string{
 	"internal/admin/node/lifecycle":                   "a user may call this node by its host name",
 	"internal/admin/quorum/qdisk/machine_linux.go":    "the disk's header has the host name",
 	"internal/admin/cluster/report":                   "the name of the archive",
+	"internal/admin/service/appdata/footprint.go":     "a server names its data after its host",
 	"internal/admin/setup":                            "a new node is named after its host",
 	"internal/cluster/localnode":                      "LocalName",
 	"internal/cluster/configapply/names.go":           "the search by which a node gets its name when it starts",

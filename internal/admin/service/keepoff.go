@@ -28,7 +28,7 @@ func (r *trialRun) keepOff(ctx context.Context, d definition, failed []attempt) 
 	}
 	all, info := allowedNodes(d), d.info()
 	left := nodesLeft(all, r.first.OwnerName, suspects, failed)
-	word, lift := shell.Word(info.Name), ""
+	name, lift := info.Name, ""
 	var errs []error
 	if len(left) < len(all) {
 		settings := []Setting{{"prefer", strings.Join(left, ",")}, {"only", "true"}}
@@ -37,12 +37,12 @@ func (r *trialRun) keepOff(ctx context.Context, d definition, failed []attempt) 
 		}
 		if err := r.apply(ctx, d.id(), settings); err != nil {
 			errs = append(errs, fmt.Errorf(`keep %s on the nodes where it works: %w; run "haobox service set %s `+
-				`--prefer %s --only"`, info.Name, err, word, shell.Word(settings[0].Value)))
+				`--prefer %s --only"`, name, err, shell.Word(name), shell.Word(settings[0].Value)))
 		} else {
-			r.Progress(fmt.Sprintf("%s may now run only on %s", info.Name, phrase.Names(left)))
+			r.Progress(fmt.Sprintf("%s may now run only on %s", name, phrase.Names(left)))
 		}
 		lift = fmt.Sprintf(`allow that node with "haobox service set %s --prefer %s --only=%t", `,
-			word, shell.Word(strings.Join(info.Prefers, ",")), info.Only)
+			shell.Word(name), shell.Word(strings.Join(info.Prefers, ",")), info.Only)
 	}
 	for _, a := range failed {
 		fix, allow := "fix that there,", lift
@@ -53,7 +53,7 @@ func (r *trialRun) keepOff(ctx context.Context, d definition, failed []attempt) 
 			allow = ""
 		}
 		errs = append(errs, fmt.Errorf(`%s was added, but cannot fail over to %s: %s; %s %sand try again with `+
-			`"haobox service move %s %[2]s"`, info.Name, a.Node, a.Detail, fix, allow, word))
+			`"haobox service move %s %[2]s"`, name, a.Node, a.Detail, fix, allow, shell.Word(name)))
 	}
 	return errors.Join(errs...)
 }

@@ -125,7 +125,7 @@ func bestCheck(ctx context.Context, host string, h api.ServiceHealth) proposal {
 }
 
 // bestCheckOnceServing is bestCheck for a server on this node. Some servers open their ports long before they accept
-// connections, and would get a mere TCP check then. So it tries again, for up to limit, while its own connections wait.
+// connections, and would get a mere TCP check then. So it tries again, for up to limit, while connections wait.
 func bestCheckOnceServing(
 	ctx context.Context, clock platform.Clock, host string, h api.ServiceHealth, limit time.Duration,
 ) (p proposal) {

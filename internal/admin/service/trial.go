@@ -48,7 +48,8 @@ type Trial struct {
 // Describe returns a sentence about the trial of a service, without a final stop.
 func (t Trial) Describe(service string) string {
 	verb := map[Outcome]string{
-		TrialPassed: "works", TrialFailed: "does not work", TrialSkipped: "was not tried", TrialUnproven: "is unproven",
+		TrialPassed: "works", TrialFailed: "does not work", TrialSkipped: "was not tried",
+		TrialUnproven: "is unproven",
 	}
 	return fmt.Sprintf("%s %s on %s: %s", service, verb[t.Outcome], t.Node, t.Detail)
 }

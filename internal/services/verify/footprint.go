@@ -182,7 +182,8 @@ func (f Footprint) Compare(seen Footprint) Mismatch {
 		return openedForClient || f.uses(x.Path) || slices.ContainsFunc(f.changing, succeeds)
 	})
 	for _, x := range data {
-		if m.Store, m.Other = f.replacement(x.Path, seen, candidates); m.Store != "" {
+		m.Store, m.Other = f.replacement(x.Path, seen, candidates)
+		if m.Store != "" {
 			return m
 		}
 	}

@@ -88,7 +88,8 @@ func (n Node) sample(ctx context.Context, in FootprintRequest) (f verify.Footpri
 	for _, dir := range in.Dirs {
 		real, _ := n.resolve(dir) // The files count whether it is mounted or not.
 		describe := func(name string) verify.File {
-			return verify.File{Path: dir + strings.TrimPrefix(name, real), New: f.Running && n.bornAfter(name, started)}
+			isNew := f.Running && n.bornAfter(name, started)
+			return verify.File{Path: dir + strings.TrimPrefix(name, real), New: isNew}
 		}
 		for name := range open {
 			if isIn(name, real) {
