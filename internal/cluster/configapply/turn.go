@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -54,7 +55,7 @@ func (op *operation) takeTurn(ctx context.Context, wait bool) (release func(), e
 		if !wait {
 			return nil, errTurnTaken
 		}
-		op.infof("waiting for a change that is in progress on this node")
+		op.infof("waiting for %s, which is in progress on this node", op.runningChange())
 		limited, cancel := context.WithTimeout(ctx, queueLimit)
 		defer cancel()
 		select {
@@ -124,24 +125,41 @@ func (op *operation) holdTurn(e cluster.Engine, caller *groupCaller) (leave func
 }
 
 // turnPatience returns the function that decides whether to try again while a process on the node holder has the turn.
-// That function fails without wait, or after queueLimit. Otherwise it tells the user once what is waited for.
+// That function fails without wait, or after queueLimit. Otherwise it tells the user what is waited for.
 func (op *operation) turnPatience(ctx context.Context, e cluster.Engine, wait bool) func(holder cluster.NodeID) error {
-	began, told := op.Env.Clock.Now(), false
+	began, told := op.Env.Clock.Now(), ""
 	return func(holder cluster.NodeID) error {
 		if !wait {
 			return errTurnTaken
 		}
-		where := nodeName(ctx, e, holder)
+		where, which := nodeName(ctx, e, holder), op.runningChange()
 		if op.Env.Clock.Now().Sub(began) > queueLimit {
-			return fmt.Errorf("a change on %s is still in progress after %v: try again later", where,
+			return fmt.Errorf("%s is still in progress on %s after %v: try again later", which, where,
 				phrase.Duration(queueLimit))
 		}
-		if !told {
-			told = true
-			op.infof("waiting for a change that is in progress on %s", where)
+		// The change may have no record yet at first, or none any more at last.
+		if told == "" || told != which && which != unnamedChange {
+			told = which
+			op.infof("waiting for %s, which is in progress on %s", which, where)
 		}
 		return nil
 	}
+}
+
+// unnamedChange stands for a change that the members have not recorded.
+const unnamedChange = "another change"
+
+// runningChange names the change that has the turn by its command and its author. Every member has its record.
+func (op *operation) runningChange() string {
+	p, found := ReadPending(op.Env)
+	if !found {
+		return unnamedChange
+	}
+	which := fmt.Sprint("the change to version ", p.Version)
+	if p.Origin.Command != "" {
+		which = `"` + p.Origin.Command + `"`
+	}
+	return strings.TrimSuffix(which+" by "+p.Origin.By, " by ")
 }
 
 func nodeName(ctx context.Context, e cluster.Engine, id cluster.NodeID) string {
