@@ -40,6 +40,8 @@ type Change struct {
 	Differences []confchange.Difference `json:"differences,omitempty"`
 	// Interruptions say which services move, restart or stop.
 	Interruptions []string `json:"interruptions,omitempty"`
+	// Interrupted has the full names of those services.
+	Interrupted []string `json:"interrupted,omitempty"`
 	// Problems are the reasons for which the preflight refuses the file. ApplyOptions.Force overrides them.
 	Problems []string `json:"problems,omitempty"`
 	// Offers describe the copies of data that need the user's consent. Clients get them as a question.

@@ -8,4 +8,6 @@ type SavedService struct {
 	Started bool `json:"started"`
 	// Epoch counts the tasks that the owner had been given when it started the service.
 	Epoch uint64 `json:"epoch"`
+	// Fingerprint finds the service again if cluster.conf has another name for it by then. It is 0 if there is none.
+	Fingerprint uint64 `json:"fingerprint,omitempty"`
 }

@@ -15,6 +15,8 @@ import (
 type Service struct {
 	// Name is the full name, with the type: "service:web".
 	Name string `json:"name"`
+	// FormerName is the full name that it had before its last rename, or "". It is forgotten when all nodes stop.
+	FormerName string `json:"former_name,omitempty"`
 	// State is what is true of the service, as far as the node that answers can tell.
 	State ServiceState `json:"state"`
 	// StateName is State in a word, for readers of the JSON.
@@ -29,6 +31,10 @@ type Service struct {
 	StopFailedOn cluster.NodeID `json:"stop_failed_on,omitempty"`
 	// Restarts counts the restarts in a row after failures.
 	Restarts uint32 `json:"restarts"`
+	// StopSeconds and StartSeconds are how long the agents have needed for its last planned stop and its last start.
+	// Each is 0 if that is not known, and otherwise at least 1.
+	StopSeconds  uint32 `json:"stop_seconds,omitempty"`
+	StartSeconds uint32 `json:"start_seconds,omitempty"`
 	// Failures is zero unless the service has failed within FailureMemory.
 	Failures Failures `json:"failures,omitzero"`
 	// Suspects names the other nodes of its failover domain on which it has failed for a reason of their own, and has

@@ -206,3 +206,13 @@ func (s *Status) Closest(name string) []string {
 	}
 	return out
 }
+
+// PresentName returns the full name of the service or instance that has a name, or had it before its last rename.
+func (s *Status) PresentName(name string) string {
+	for i := range s.Services {
+		if s.Services[i].FormerName == name && name != "" && s.Service(name) == nil {
+			return s.Services[i].Name
+		}
+	}
+	return name
+}

@@ -33,6 +33,8 @@ type Decision struct {
 	Serial uint64 `json:"serial"`
 	// Service is the full name of the service.
 	Service string `json:"service"`
+	// Formerly is the full name that the service had until then, if the decision records a rename.
+	Formerly string `json:"formerly,omitempty"`
 	// Time has milliseconds only if the rgmanager that was asked was a member then.
 	Time time.Time `json:"time"`
 	// Cause is the event that called for a decision.

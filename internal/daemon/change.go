@@ -125,16 +125,21 @@ func (c localDaemons) ActiveServices(ctx context.Context) (version int, active [
 func isWorking(st *api.Status) bool { return st.Quorate && st.Error == "" }
 
 // activeServices returns the services that have an owner, or may be running without one. Hold says why a change could
-// not take effect on a service now.
+// not take effect on a service now. While a member has an older release, it returns the other services too, because
+// none can be renamed then.
 func activeServices(st *api.Status, staleDisks []string) (active []confchange.Service) {
 	// While a service waits for one of these, rgmanager cannot tell whether it is running somewhere.
 	unseen := []api.Obstacle{
 		api.WaitForOwner, api.WaitForNode, api.WaitForLease, api.WaitForRefresh, api.WaitForCleanup,
 	}
+	const olderMember = "a member runs an older release, which would start it a second time; update all nodes first"
 	byHand := []api.Obstacle{api.WaitForThaw, api.WaitForMaintenanceEnd} // A person may have started it.
 	for _, s := range st.Services {
 		mayRunUnowned := s.StopFailed() || slices.Contains(unseen, s.Wait.For) || slices.Contains(byHand, s.Wait.For)
 		if s.Owner == 0 && !mayRunUnowned {
+			if st.OlderMember {
+				active = append(active, confchange.Service{ID: s.ConfiguredName(), KeepsName: olderMember})
+			}
 			continue
 		}
 		service := confchange.Service{
@@ -155,6 +160,11 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 			if owner := st.Node(s.OwnerName); owner != nil && owner.Joining {
 				service.Running = false // The preflight waits for an rgmanager that is starting.
 			}
+		}
+		if st.OlderMember {
+			service.KeepsName = olderMember
+		} else if s.StopFailed() || slices.Contains(unseen, s.Wait.For) {
+			service.KeepsName = service.Hold
 		}
 		active = append(active, service)
 	}

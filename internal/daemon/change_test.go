@@ -44,3 +44,19 @@ func TestActiveServices(t *testing.T) {
 		}
 	}
 }
+
+func TestActiveServices_KeepTheirNames(t *testing.T) {
+	t.Parallel()
+	for why, st := range map[string]api.Status{
+		"":                 {Services: []api.Service{{Owner: 1, Flags: api.FlagFrozen}}},
+		"older release":    {OlderMember: true, Services: []api.Service{{Owner: 1}}},
+		"update all nodes": {OlderMember: true, Services: []api.Service{{State: api.ServiceDisabled}}},
+		"failed to stop":   {Services: []api.Service{{State: api.ServiceDisabled, StopFailedOn: 1}}},
+		"state is unknown": {Services: []api.Service{{Owner: 1, Wait: api.Wait{For: api.WaitForOwner}}}},
+	} {
+		got := activeServices(&st, nil)
+		if len(got) != 1 || !strings.Contains(got[0].KeepsName, why) || why == "" && got[0].KeepsName != "" {
+			t.Errorf("got %+v, want one service that keeps its name for %q", got, why)
+		}
+	}
+}

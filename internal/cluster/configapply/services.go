@@ -29,7 +29,7 @@ func (n *Node) checkServices(ctx context.Context, old, next *config.Config, forc
 	// Hold says why the cluster cannot restart a service now. StaleDisk says that the service still uses a disk which
 	// an earlier change has taken from it.
 	mayBlockChange := func(s confchange.Service) bool { return s.Hold != "" || s.StaleDisk }
-	if !slices.ContainsFunc(active, mayBlockChange) {
+	if !slices.ContainsFunc(active, mayBlockChange) && len(confchange.Renames(old, next)) == 0 {
 		return nil
 	}
 	return n.compareServices(ctx, old, next).Check(active, forced)
@@ -111,7 +111,8 @@ func (t *transaction) stopDonors(ctx context.Context, a *activation) error {
 	}
 	v := t.verification(withNewConfig)
 	v.Services, v.Limit = nil, cmp.Or(v.Limit, DefaultWait)
-	for _, id := range confchange.Donors(a.old.Set(resource.Builtin()), a.conf.Set(resource.Builtin())) {
+	next := confchange.UnderOldNames(a.old, a.conf)
+	for _, id := range confchange.Donors(a.old.Set(resource.Builtin()), next.Set(resource.Builtin())) {
 		v.Services = append(v.Services, Expectation{Service: id, Impact: Impact{NeedsStop: true}})
 	}
 	return t.Safeguards.Stop(ctx, t.Env, v)

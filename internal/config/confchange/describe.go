@@ -38,10 +38,18 @@ func (c *comparison) describe(r rule, attr string) string {
 	if attr != all {
 		return attr + " of " + element + " changes"
 	}
+	next, renames := c.next, []string(nil)
+	if r.path == "rm" {
+		next, renames = UnderOldNames(c.old, c.next), describeRenames(c.old, c.next)
+	}
+	if renames != nil && SameElement(c.old, next, "rm") {
+		return phrase.Clauses(renames)
+	}
 	// Child finds only a section directly below <cluster>. For a longer path both are nil, which gives the general
 	// text.
-	return describeSection(c.old.Doc.Root.Child(r.path), c.next.Doc.Root.Child(r.path),
+	rest := describeSection(c.old.Doc.Root.Child(r.path), next.Doc.Root.Child(r.path),
 		cmp.Or(sections[r.path], "the settings in "+element+" change"))
+	return strings.Join(append(renames, rest), "; ")
 }
 
 // describeSection lists the named objects that differ between two versions of a section, either of which may be nil.

@@ -59,6 +59,8 @@ type Outcome struct {
 type Forecast struct {
 	// Interruptions say which running services move, restart or stop, as a whole or in part.
 	Interruptions []string `json:"interruptions,omitempty"`
+	// Interrupted has the full names of those services, if rgmanager could be asked.
+	Interrupted []string `json:"interrupted,omitempty"`
 	// Starts say which stopped services start.
 	Starts []string `json:"starts,omitempty"`
 }

@@ -28,6 +28,8 @@ type Service struct {
 	Hold string
 	// StaleDisk says that it still uses a disk which an earlier change has taken from it.
 	StaleDisk bool
+	// KeepsName says why it cannot be renamed now, and what to do about that. It is "" if it can.
+	KeepsName string
 }
 
 // ServiceChange is the resources before and after a change.
@@ -35,11 +37,14 @@ type ServiceChange struct {
 	old, next *resource.Set
 	// lasting are the names of the nodes that both files have.
 	lasting []string
+	// renames are those of the change. next has the old names.
+	renames resource.Renames
 }
 
 // CompareServices returns what a change does to the services.
 func CompareServices(old, next *config.Config, rules resource.Rules) ServiceChange {
-	c := ServiceChange{old: old.Set(rules.Clone()), next: next.Set(rules.Clone())}
+	c := ServiceChange{old: old.Set(rules.Clone()), next: UnderOldNames(old, next).Set(rules.Clone())}
+	c.renames = Renames(old, next)
 	for _, n := range old.Nodes {
 		if next.Node(n.Name) != nil {
 			c.lasting = append(c.lasting, n.Name)
@@ -95,13 +100,16 @@ func hasOther(ids []string, id string) bool {
 // effect later for a held service. But no change may take a disk from a service that cannot stop. Errors about disks
 // are returned first, because force does not overcome them.
 func (c ServiceChange) Check(active []Service, forced bool) error {
+	if err := c.checkRenames(active); err != nil {
+		return err
+	}
 	recipients, before, after := losers(c.next, c.old), treesByID(c.old), treesByID(c.next)
 	adds := slices.ContainsFunc(c.next.Tree, func(top *resource.Node) bool { return before[top.ID()] == nil })
 	var unverifiable error
 	for _, s := range active {
 		was, now, name := before[s.ID], after[s.ID], strings.TrimPrefix(s.ID, "service:")
-		// A service that goes while another one comes may only have a new name, under which it would start again.
-		mayBeRenamed := now == nil && adds
+		// A service that goes while another one comes may be replaced by it, and would then start again.
+		mayBeReplaced := now == nil && adds
 		switch {
 		case s.StaleDisk && hasOther(recipients, s.ID):
 			return fmt.Errorf("%s still uses a disk of an earlier configuration, so no other service can get one: %s",
@@ -112,7 +120,7 @@ func (c ServiceChange) Check(active []Service, forced bool) error {
 			return fmt.Errorf("%s may still be using a disk that the change takes from it: %s", name, s.Hold)
 		case forced:
 			continue
-		case mayBeRenamed, s.Running && c.alters(was, now):
+		case mayBeReplaced, s.Running && c.alters(was, now):
 			unverifiable = fmt.Errorf("the change to %s cannot take effect and be verified now: %s, "+
 				"or force the change", name, s.Hold)
 		}

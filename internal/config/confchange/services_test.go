@@ -31,7 +31,7 @@ func TestServiceChange(t *testing.T) {
 		"a service gets another disk":      {running, []string{"/dev/a", "/dev/b"}, never},
 		"a disk leaves a frozen service":   {frozen, []string{disk, ""}, always},
 		"a disk leaves a failed service":   {failed, []string{disk, ""}, always},
-		"a frozen service is renamed":      {frozen, []string{`name="a"`, `name="c"`}, always},
+		"a frozen service is replaced":     {frozen, []string{`name="a"`, `name="c"`, `"/s"`, `"/u"`}, always},
 		"a frozen service gets a script":   {frozen, []string{`"/s"`, `"/u"`}, unforced},
 		"a frozen service gets a rule":     {frozen, []string{`name="a"`, `name="a" require="site=x"`}, unforced},
 		"only its recovery changes":        {frozen, []string{`name="a"`, `name="a" recovery="relocate"`}, never},
@@ -39,8 +39,9 @@ func TestServiceChange(t *testing.T) {
 		"a failed service is repaired":     {failed, []string{`"/s"`, `"/u"`}, never},
 		"a new disk beside a stale one":    {stale, []string{script, alias}, always},
 		"a new script beside a stale disk": {stale, []string{`"/s"`, `"/u"`}, never},
-		"a failed service is renamed": {
-			Service{ID: "service:b", Hold: "its stop has failed"}, []string{`name="b"`, `name="c"`}, unforced,
+		"a failed service is replaced": {
+			Service{ID: "service:b", Hold: "its stop has failed"},
+			[]string{`name="b"`, `name="c"`, `"/t"`, `"/u"`}, unforced,
 		},
 	} {
 		after := strings.NewReplacer(tc.edit...).Replace(before)

@@ -32,6 +32,9 @@ func compare(old, now *Resource) difference {
 			res = needsReconfig
 			continue
 		}
+		if l.Primary && old.namedAfterService() && old.users == now.users { // Inherit has followed a rename.
+			continue
+		}
 		if r == nil || !sameFlags(l, r) {
 			return needsRestart
 		}
@@ -113,11 +116,18 @@ func Delta(old, now *Set) {
 }
 
 // Inherit lets the resources that need no restart keep their counts when now replaces
-// old. Unlike Delta it marks nothing, so operations on old may be under way.
+// old. Unlike Delta it marks nothing, so operations on old may be under way, and it follows renames.
 func Inherit(old, now *Set) {
+	renames := FindRenames(old.Fingerprints(), now.Fingerprints())
 	for _, l := range old.Resources {
-		if r := now.counterpart(l); r != nil && compare(l, r) != needsRestart {
-			r.users = l.users
+		r := now.renamedCounterpart(l, renames)
+		if r == nil {
+			continue
+		}
+		own := r.users
+		r.users = l.users // Only then does compare overlook another name.
+		if compare(l, r) == needsRestart {
+			r.users = own
 		}
 	}
 }
@@ -229,12 +239,14 @@ func siblings(nodes []*Node) siblingIndex {
 }
 
 // like returns the nodes that may be the successor of l. These have the name of l, unless the name, which is the first
-// attribute, may change without a restart.
+// attribute, may change without a restart, or is that of a service that may have been renamed.
 func (x siblingIndex) like(l *Node) []*Node {
-	if l.Resource.Attrs[0].Reconfig {
+	named := x.named(l)
+	mayBeRenamed := named == nil && l.Resource.namedAfterService()
+	if l.Resource.Attrs[0].Reconfig || mayBeRenamed {
 		return x.all
 	}
-	return x.named(l)
+	return named
 }
 
 // named returns the nodes with the type and the name of l.

@@ -4,6 +4,7 @@
 //
 //	event.go     which events are kept, and their order
 //	log.go       keeps them within bounds, and says what to write
+//	rename.go    finds the events of a service under its former names
 //	file.go      their form on disk and in messages
 //	exchange.go  tells a node what it has missed
 //	source.go    asks a daemon, or reads its file

@@ -175,12 +175,17 @@ func (l *Log) trim() {
 	}
 }
 
-// Events returns the events that q selects, oldest first.
+// Events returns the events that q selects, oldest first. Those of a service include the ones under its former names.
 func (l *Log) Events(q api.EventQuery) []api.Event {
 	matches := func(wanted, value string) bool { return wanted == "" || wanted == value }
-	return l.where(func(e *entry) bool {
-		return matches(string(q.Kind), string(e.Kind)) && matches(q.Node, e.Node) && matches(q.Service, e.Service)
-	})
+	selected := func(e *entry) bool { return matches(string(q.Kind), string(e.Kind)) && matches(q.Node, e.Node) }
+	if q.Service == "" {
+		return l.where(selected)
+	}
+	eras := l.eras(q.Service)
+	return underName(l.where(func(e *entry) bool {
+		return selected(e) && slices.ContainsFunc(eras, func(x era) bool { return x.covers(&e.Event) })
+	}), q.Service)
 }
 
 // LastErrors returns the error from the newest output of each service, sorted by service.

@@ -52,7 +52,9 @@ const (
 // Observation is the condition of a service at one moment.
 type Observation struct {
 	// Service is the full name that cluster.conf has.
-	Service   string
+	Service string
+	// Formerly is the name that it had before, or "".
+	Formerly  string
 	Condition api.Condition
 	Cause     string
 	// Nodes are the nodes on which it serves.
@@ -180,6 +182,7 @@ func (r *Recorder) ObserveAll(all []Observation, quorate bool) {
 
 // Observe takes an observation of one service.
 func (r *Recorder) Observe(o Observation) {
+	r.followRename(o)
 	t := r.services[o.Service]
 	if t == nil {
 		t = r.addTimeline(o.Service)
@@ -213,6 +216,22 @@ func (r *Recorder) Observe(o Observation) {
 	for _, id := range o.Nodes { // A node that serves is not lost.
 		delete(r.silent, id)
 	}
+}
+
+// followRename moves the timeline of a service to its new name. If that has one already, the old one has come from
+// the disk meanwhile.
+func (r *Recorder) followRename(o Observation) {
+	former := r.services[o.Formerly]
+	if former == nil {
+		return
+	}
+	if t := r.services[o.Service]; t != nil {
+		t.earlier, t.ranHere = former.earlier, t.ranHere || former.ranHere
+	} else {
+		r.services[o.Service] = former
+	}
+	delete(r.services, o.Formerly)
+	r.changes++
 }
 
 // addTimeline begins the timeline of a service that this process has not seen yet.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -78,7 +79,7 @@ func TestAdoption_Checks(t *testing.T) {
 			r.boot(1)
 			r.find(1, c.a, c.b)
 			p := r.proc(1)
-			if diff := cmp.Diff(c.saved, p.kept); diff != "" {
+			if diff := cmp.Diff(c.saved, p.kept, cmpopts.IgnoreFields(api.SavedService{}, "Fingerprint")); diff != "" {
 				t.Errorf("saved (-want +got):\n%s", diff)
 			}
 			why := p.adopter.leftAlone["service:web"]

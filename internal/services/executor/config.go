@@ -12,7 +12,7 @@ import (
 // group of all rgmanagers has agreed on, while rc.conf is what this node uses. A job runs agents on a tree, and a
 // service without a job is idle.
 
-// reconfigurer puts a new cluster.conf into use. It is the only part that changes node.conf.
+// reconfigurer puts a new cluster.conf into use. Only it and followNames change node.conf.
 //
 //   - A configuration is used only after the group has agreed on it, and versions only rise.
 //   - What has been started is stopped with the tree that started it. So each service keeps its old tree until its
@@ -28,7 +28,9 @@ type reconfigurer struct {
 // configuration holds the cluster.conf that is in use, and the one that waits to replace it.
 type configuration struct {
 	current    *Config                   // nil before the first one
-	policy     *state.Policy             // of current
+	policy     *state.Policy             // of current, with the names that the services have in the state
+	asRead     *state.Policy             // of current, with the names of the file
+	followed   *state.Policy             // the policy of the state whose names were taken last; see followNames
 	tree       map[string]*resource.Node // the services of current, by name
 	next       *Config                   // waits until the cluster has agreed on it; nil if none does
 	nextPolicy *state.Policy             // of next
@@ -40,7 +42,7 @@ func (rc *reconfigurer) configure(ev Config) {
 	p := state.NewPolicy(ev.Config, ev.Set)
 	switch {
 	case rc.conf.current == nil:
-		rc.conf.current, rc.conf.policy = &ev, p
+		rc.conf.current, rc.conf.policy, rc.conf.asRead = &ev, p, p
 		rc.log(platform.LevelInfo, "", "I am node #%d", rc.self.Node)
 		rc.log(platform.LevelNotice, "", "Resource Group Manager Starting")
 		rc.log(platform.LevelInfo, "", "Loading Service Data")
@@ -55,7 +57,7 @@ func (rc *reconfigurer) configure(ev Config) {
 		for name, n := range rc.conf.tree {
 			rc.services.get(name).Configure(n)
 		}
-		for _, k := range rc.opt.Saved { // These are the services that the previous rgmanager has left here.
+		for _, k := range rc.savedUnderPresentNames() {
 			rc.services.get(k.Name).Restore(k)
 		}
 	case p.Version <= rc.conf.policy.Version:
@@ -88,6 +90,7 @@ func (rc *reconfigurer) setTree(set *resource.Set) {
 	for _, n := range set.Tree {
 		if n.Instances() == 0 || rc.conf.policy.Domain(n.Service().Domain).Allows(rc.self.Node) {
 			rc.conf.tree[rc.nameHere(n)] = n
+			rc.services.get(rc.nameHere(n)).fingerprint = n.Fingerprint()
 		}
 	}
 	rc.services.indexRelations(set)
@@ -96,14 +99,14 @@ func (rc *reconfigurer) setTree(set *resource.Set) {
 // sendConfig proposes this node's configuration to the group if it is newer than the group's, or if the group has none
 // yet, which shows as a policy without nodes. Once it is in use here, sendConfig reports that too.
 func (rc *reconfigurer) sendConfig() {
-	p := rc.conf.policy
+	p := rc.conf.asRead
 	if rc.conf.nextPolicy != nil {
 		p = rc.conf.nextPolicy
 	}
 	if p == nil {
 		return
 	}
-	if p.Version > rc.st.Policy.Version || len(rc.st.Policy.Nodes) == 0 {
+	if p.Version > rc.st.Policy.Version || len(rc.st.Policy.Nodes) == 0 || rc.st.LacksFingerprints(p) {
 		rc.broadcast(state.ConfigMsg{Policy: p})
 	}
 	if rc.join.phase != phaseReady || rc.conf.next != nil {
@@ -146,7 +149,7 @@ func (rc *reconfigurer) activateNextConfig() {
 	now := rc.conf.next
 	rc.log(platform.LevelInfo, "", "Stopping changed resources.")
 	resource.Inherit(rc.conf.current.Set, now.Set) // Resources that need no restart count as the same running ones.
-	rc.conf.current, rc.conf.policy = now, rc.conf.nextPolicy
+	rc.conf.current, rc.conf.policy, rc.conf.asRead = now, rc.conf.nextPolicy, rc.conf.nextPolicy
 	rc.conf.next, rc.conf.nextPolicy = nil, nil
 	known := make(map[string]bool, len(rc.services.locals))
 	for name := range rc.services.locals {

@@ -174,7 +174,7 @@ func TestConfig_ResourceMoves(t *testing.T) {
 		{"to a new service",
 			`<service name="web" domain="d">` + a + `</service><service name="new">` + b + `</service>`,
 			[]string{"1: stop b", "1: start new", "1: start b"}},
-		{"the service is renamed", `<service name="new">` + a + b + `</service>`,
+		{"the service is replaced", `<service name="new">` + a + b + `<action name="stop"/></service>`,
 			[]string{"1: stop b", "1: start new", "1: stop a", "1: stop web", "1: start a", "1: start b"}},
 	} {
 		r := newRig(t, 1, webWithScripts)

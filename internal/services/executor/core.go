@@ -157,6 +157,7 @@ func (c *Core) dispatchEvent(ev Event) {
 		c.engineEvent(ev.Event)
 	case Config:
 		c.reconfig.configure(ev)
+		c.followNames()
 	case NodeSafe:
 		c.noteSafe(ev)
 	case MemberProvenOff:

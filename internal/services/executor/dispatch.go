@@ -33,6 +33,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 		return
 	}
 	c.followStamp() // The cluster time follows the time in the message.
+	c.followNames()
 	effects := c.st.TakeEffects()
 	// Clock messages and heartbeats arrive all the time. Unless one has affected a service, it skips the steps below.
 	if msg == (state.ClockMsg{}) && effects.NoneAffected {
@@ -107,6 +108,7 @@ func (c *Core) replaceState(st *state.State, replaced bool) {
 	old := c.st
 	// receipts has the times at which this process has received decisions. It begins with the next one.
 	c.st, c.receipts = st, receiptTimes{first: st.LastDecision + 1}
+	c.followNames()
 	for _, r := range st.OrderedRecords() {
 		was := record.Service{}
 		if o := old.Records[r.Name]; o != nil {
@@ -208,7 +210,7 @@ func (m replicaAdapter) Differed(members []cluster.Member) {
 // returned notes that a message of this node has come back, or never will.
 func (c *Core) returned(m state.Message) {
 	delete(c.inFlight, subject(m))
-	switch m := m.(type) {
+	switch m := c.st.WithPresentNames(m).(type) {
 	case state.JoinMsg:
 		if c.join.phase == phaseJoining && !c.hasJoined() {
 			// A report that quorum was lost for a moment came first. Join again.

@@ -50,5 +50,6 @@
 //	inspector         inspect.go       tells an agent whether another node may still use a resource
 //	validator         validate.go      takes requests, and has the next node validate a service before it is stopped
 //	reporter          status.go        status, history and forecast; display.go says what people are shown
-//	Core              core.go          takes an event and lets the parts act; dispatch.go passes messages on
+//	Core              core.go          takes an event and lets the parts act; dispatch.go passes messages on,
+//	                                   and rename.go follows the names of the services
 package executor

@@ -24,8 +24,10 @@ import (
 // serviceTable sets clone, healthMonitor keeps health, and replicator the rest. Other parts call the methods below.
 type localInstance struct {
 	// clone is the service of cluster.conf. It is "" if the localService is not an instance.
-	clone       string
-	replication // its progress as the primary or as a standby
+	clone string
+	// formerClones are the names that clone had before. A tree from that time still has them in its <promote>.
+	formerClones []string
+	replication  // its progress as the primary or as a standby
 	// rollback has the pair to go back to. It is set from when this node has made itself the primary of the pair until
 	// its promotion has succeeded.
 	rollback *rollback
@@ -71,7 +73,14 @@ func (c *localInstance) endPromotion(syncStandby string) {
 
 // instanceOf returns this node's instance of a clone, or nil. It may be one that has left the configuration.
 func (tb *serviceTable) instanceOf(clone string) *localService {
+	if clone == "" {
+		return nil
+	}
 	i := slices.IndexFunc(tb.instances, func(l *localService) bool { return l.clone == clone && l.Tree() != nil })
+	if i < 0 {
+		wasCalledSo := func(l *localService) bool { return slices.Contains(l.formerClones, clone) && l.Tree() != nil }
+		i = slices.IndexFunc(tb.instances, wasCalledSo)
+	}
 	if i < 0 {
 		return nil
 	}
@@ -206,7 +215,7 @@ func (tb *serviceTable) roleOf(l *localService) *localService {
 	for _, o := range tb.dependents {
 		found := false
 		if o.PossiblyRunning() && o.Tree() != nil {
-			o.Tree().All(func(n *resource.Node) { found = found || n.Promotes() == l.clone })
+			o.Tree().All(func(n *resource.Node) { found = found || tb.instanceOf(n.Promotes()) == l })
 		}
 		if found {
 			return o

@@ -473,6 +473,8 @@ func (jr *jobRunner) runPromote(r *run) {
 	if l == nil {
 		l = &localService{}
 		l.Initialize() // nothing of it runs
+	} else {
+		clone = l.clone // The tree may still have its former name.
 	}
 	action := r.step.Action
 	if action != "status" {

@@ -24,7 +24,7 @@ import (
 // serviceTable holds what this node knows about the services on its own host, as opposed to what the cluster has
 // agreed on.
 //
-//   - An entry is never removed, so other parts may keep pointers to it.
+//   - An entry stays, if only under another name, so other parts may keep pointers to it.
 //   - A service is marked as possibly running before its first agent starts, and the Save that records the mark comes
 //     before that agent among the actions. So the next process on this node knows of everything that this one may have
 //     started.
@@ -56,6 +56,7 @@ type localService struct {
 	localInstance // instance.go
 
 	needs          []string    // serviceTable: the services that must run here as long as this one does
+	fingerprint    uint64      // reconfigurer: that of its newest tree
 	leftOutFor     string      // reportQueue: the agent's reason for a subtree that a start has left out
 	hold           deadline    // reportQueue: from when on good checks prove that a start or a repair has held
 	catchUp        deadline    // replicator: how long a stop waits for the next synchronous standby
@@ -150,7 +151,9 @@ func (tb *serviceTable) insertSave() {
 	for _, l := range tb.all() {
 		if l.PossiblyRunning() {
 			changing := l.job.isFor(forUpdate) // A new configuration has some of its resources stopped.
-			kept = append(kept, api.SavedService{Name: l.Name(), Started: l.Started() && !changing, Epoch: l.Epoch()})
+			kept = append(kept, api.SavedService{
+				Name: l.Name(), Started: l.Started() && !changing, Epoch: l.Epoch(), Fingerprint: l.fingerprint,
+			})
 		}
 	}
 	if !slices.Equal(kept, tb.saved) {

@@ -63,6 +63,7 @@ func (rr *reporter) observeService(r *state.Record) availability.Observation {
 	if clone == "" {
 		o := rr.observeRecord(r)
 		// A new service may be moved on trial. Its availability counts only from the end of that.
+		o.Formerly = r.FormerName
 		o.OnTrial = api.Requester(r.Serving.From.By).IsTrial()
 		return o
 	}
@@ -73,7 +74,7 @@ func (rr *reporter) observeService(r *state.Record) availability.Observation {
 			o.Cause = "it had no primary: " + o.Cause
 		}
 	}
-	o.Service = clone
+	o.Service, o.Formerly = clone, rr.st.FormerBaseName(r)
 	return o
 }
 

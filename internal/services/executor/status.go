@@ -76,12 +76,13 @@ func (rr *reporter) serviceStatuses(s *state.State, now time.Time) (all []api.Se
 	}
 	for _, r := range s.OrderedRecords() {
 		g := api.Service{
-			Name: r.Name, State: r.State, StateName: r.State.String(), Flags: r.Flags,
+			Name: r.Name, FormerName: r.FormerName, State: r.State, StateName: r.State.String(), Flags: r.Flags,
 			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
 			Restarts: r.Restarts, Reason: r.FailureReason, Successor: name(r.Successor),
 			InstanceOf: s.PolicyOf(r).InstanceOf, InstanceOn: name(s.PolicyOf(r).InstanceOn),
 			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
 			Role: s.Promotion.Role(r), Health: s.HealthChecks.Of(r),
+			StopSeconds: r.StopSeconds, StartSeconds: r.StartSeconds,
 		}
 		// A retry is shown only if it is the next thing that is due, and follows a failure. The back-off of a health
 		// check takes its place.

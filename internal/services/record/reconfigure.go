@@ -34,6 +34,12 @@ type Preference struct {
 // still be running.
 func (r *Record) NoteListed(listed bool) { r.Removed = !listed }
 
+// Rename notes that a new configuration has another name for the service.
+func (r *Record) Rename(name string) { r.Name, r.FormerName = name, r.Name }
+
+// ForgetFormerName notes that the former name has been given to another service.
+func (r *Record) ForgetFormerName() { r.FormerName = "" }
+
 // Reconfigure notes that a new configuration concerns the service. newRules says that its placement rules have
 // changed. The change may have repaired a stopped service, so its failures are cleared, and its back-off ends by
 // retryAt, in Unix seconds.

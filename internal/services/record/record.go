@@ -22,7 +22,7 @@ import (
 
 // Service is the part of a Record that users see. Event.Changed hears of every change of it.
 type Service struct {
-	// Name is "type:name". It never changes, and is the key in state.Store.Records.
+	// Name is "type:name". Only Rename changes it, and it is the key in state.Store.Records.
 	Name string `cbor:"1,keyasint,omitempty"`
 	// State is what clustat shows. It is between api.ServiceStopped and api.ServiceMigrating.
 	State api.ServiceState `cbor:"2,keyasint,omitempty"`
@@ -177,6 +177,13 @@ type Record struct {
 
 	// NeverStarted says that the service was added to the running cluster, and that no start has succeeded since.
 	NeverStarted bool `cbor:"50,keyasint,omitempty" since:"10"`
+
+	// FormerName is the Name before the last rename. It is "" if there was none, or another service has that name now.
+	FormerName string `cbor:"70,keyasint,omitempty" since:"10"`
+	// StopSeconds and StartSeconds are how long the last planned stop and the last start have taken, and at least 1.
+	// They are 0 until there was one. Nothing is decided on them.
+	StopSeconds  uint32 `cbor:"71,keyasint,omitempty" since:"10"`
+	StartSeconds uint32 `cbor:"72,keyasint,omitempty" since:"10"`
 
 	// FailedAttempts exists only in state.TestVersion. In every other version it is 0.
 	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"11"`

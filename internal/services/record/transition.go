@@ -2,6 +2,7 @@ package record
 
 import (
 	"cmp"
+	"math"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
@@ -73,9 +74,27 @@ func (r *Record) assign(ev Event, t Task) {
 	r.Epoch++
 }
 
+// timingVersion is the first version of the members' protocol that has Record.StopSeconds and Record.StartSeconds.
+const timingVersion = 10
+
+// timeTask notes how long a stop or a start has taken, if the service has just left the state was by ending one.
+func (r *Record) timeTask(ev Event, was api.ServiceState) {
+	if ev.Version < timingVersion {
+		return
+	}
+	seconds := uint32(min(max(ev.Now-r.StateChangedAt, 1), math.MaxUint32))
+	stopped := r.State == api.ServiceStopped || r.State == api.ServiceDisabled
+	if was == api.ServiceStopping && stopped {
+		r.StopSeconds = seconds
+	} else if was == api.ServiceStarting && r.State == api.ServiceStarted {
+		r.StartSeconds = seconds
+	}
+}
+
 // publish ends a transition that may change what users see. It is deferred with the values from before.
 func (r *Record) publish(ev Event, old Service, oldHost cluster.NodeID) {
 	if old.State != r.State {
+		r.timeTask(ev, old.State)
 		r.StateChangedAt = ev.Now
 	}
 	if old != r.Service || oldHost != r.Host() {

@@ -49,7 +49,7 @@ func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message
 	s.agentReason = ""
 	// Nothing is started between the loss of a member and the ViewMsg that reports it.
 	s.viewPending = slices.ContainsFunc(s.Nodes, func(n *Node) bool { return n.Member && !view.Has(n.Process()) })
-	s.dispatch(m, view)
+	s.dispatch(s.WithPresentNames(m), view)
 	if !s.settled || len(s.dirty) > 0 { // Work is left over, whatever this message has done.
 		s.out.NoneAffected = false
 	}
@@ -119,14 +119,18 @@ func (s *State) applyConfig(p *Policy) {
 	if p.Version < s.Policy.Version {
 		return
 	}
+	if s.LacksFingerprints(p) {
+		s.takeFingerprints(p)
+	}
 	if p.Version == s.Policy.Version && len(s.Policy.Nodes) > 0 {
 		return // Only the empty policy of a new state gives way to one with the same version.
 	}
+	s.cause = fmt.Sprintf(api.ConfigCause, p.Version)
+	s.renameServices(p)
 	before := s.Policy
 	// The evaluator remembers the old policy, so that markConcerned can mark the services that the change concerns.
 	markConcerned := s.evaluator.observeConfig()
 	s.setPolicy(p)
-	s.cause = fmt.Sprintf(api.ConfigCause, p.Version)
 	s.Pairs.forgetData()
 	for _, x := range p.Nodes {
 		s.ensureNode(x.ID).Name = x.Name
@@ -156,6 +160,9 @@ func (s *State) applyConfig(p *Policy) {
 	for _, r := range s.OrderedRecords() {
 		_, listed := s.index[r.Name]
 		r.NoteListed(listed)
+		if s.Records[r.FormerName] != nil {
+			r.ForgetFormerName()
+		}
 	}
 	markConcerned()
 	for i := range before.Services {

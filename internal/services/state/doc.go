@@ -47,5 +47,5 @@
 //	overrides     override.go    standby, freeze and maintenance mode; settings.go makes them last
 //	membership    membership.go  a node joins, fails, leaves or is off
 //	requests      serve.go       an administrator or an event script asks for something
-//	State         apply.go       passes each message on, and settles the consequences
+//	State         apply.go       passes each message on, and settles the consequences; rename.go follows renames
 package state

@@ -39,6 +39,8 @@ type Decision struct {
 	Candidates []scheduler.Candidate `json:"candidates,omitempty" cbor:"9,keyasint,omitempty"`
 	// Conditions has, for each of Candidates, the condition that its verdict is about. It is empty if none has one.
 	Conditions []string `json:"conditions,omitempty" cbor:"10,keyasint,omitempty"`
+	// Formerly is the name that the service had until this decision, which records its rename. Otherwise it is "".
+	Formerly string `json:"formerly,omitempty" cbor:"11,keyasint,omitempty" since:"10"`
 }
 
 // Verdict says in words what became of a candidate. The chosen node is reported as fitting even if the scheduler

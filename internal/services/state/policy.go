@@ -67,6 +67,8 @@ type ServicePolicy struct {
 	Health    HealthPolicy `cbor:"20,keyasint,omitempty"`
 	// AttributeSum is a checksum of all attributes of the service itself. Health.Sum covers its resources.
 	AttributeSum uint32 `cbor:"21,keyasint,omitempty" since:"9"`
+	// Fingerprint is resource.Node.Fingerprint. It is 0 unless Policy.Fingerprinted is set.
+	Fingerprint uint64 `cbor:"22,keyasint,omitempty" since:"10"`
 }
 
 // FencesOnFailure reports whether a failed check is a reason to fence the node. own is the recovery policy of the
@@ -125,6 +127,8 @@ type Policy struct {
 	Services []ServicePolicy `cbor:"6,keyasint,omitempty"`
 	// Triggers are the event scripts, in the order of their priorities. They run only if Central is set.
 	Triggers []trigger `cbor:"7,keyasint,omitempty"`
+	// Fingerprinted says that the policy has not lost ServicePolicy.Fingerprint to an older version of the protocol.
+	Fingerprinted bool `cbor:"8,keyasint,omitempty" since:"10"`
 }
 
 // Domain returns a failover domain by its name, in any case, or nil.
@@ -139,7 +143,7 @@ func (p *Policy) Domain(name string) *scheduler.Domain {
 
 // NewPolicy returns the policy of a configuration.
 func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
-	p := &Policy{Version: uint64(max(cfg.Version, 0)), Central: cfg.RM.CentralProcessing}
+	p := &Policy{Version: uint64(max(cfg.Version, 0)), Central: cfg.RM.CentralProcessing, Fingerprinted: true}
 	if cfg.Doc != nil {
 		h := fnv.New64a()
 		h.Write(config.Dump(cfg.Doc))
@@ -172,7 +176,7 @@ func NewPolicy(cfg *config.Config, set *resource.Set) *Policy {
 			DependSoft: own.DependMode == resource.DependSoft, Priority: own.Priority, Exclusive: own.Exclusive,
 			MaxRestarts: own.MaxRestarts, RestartExpire: own.RestartExpire,
 			Migratory: !n.HasChildren() && n.Resource.Rule.HasAction("migrate"), Health: newHealthPolicy(n),
-			AttributeSum: attributeSum(n),
+			AttributeSum: attributeSum(n), Fingerprint: n.Fingerprint(),
 		}
 		s.Ordered, s.StopsOnStandby = own.DependMode == resource.DependOrdered, own.StopsOnStandby
 		n.All(func(x *resource.Node) { s.OwnRestarts = max(s.OwnRestarts, x.MaxRestarts) })

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -30,7 +31,7 @@ func Change(old, now *xmldoc.Document, rules resource.Rules) (out []string) {
 	if before, after := spareNodes(was), spareNodes(is); after < before {
 		say("this lowers how many nodes may fail at the same time from %d to %d", before, after)
 	}
-	return append(out, MayInterrupt(was.Set(rules.Clone()), is.Set(rules.Clone()))...)
+	return append(out, MayInterrupt(was.Set(rules.Clone()), confchange.UnderOldNames(was, is).Set(rules.Clone()))...)
 }
 
 // fenced reports whether a node has a fence device that exists.
@@ -101,15 +102,21 @@ func rulesOf(set *resource.Set, n *resource.Node) []any {
 }
 
 // ResourceChanges says which resources a change stops or restarts in the services that are running. Like MayInterrupt,
-// it changes both sets.
-func ResourceChanges(old, now *resource.Set, running []string) (out []string) {
+// it changes both sets. interrupted has the full names of the services in which something stops.
+func ResourceChanges(old, now *resource.Set, running []string) (out, interrupted []string) {
 	resource.Delta(old, now)
 	for _, n := range old.Tree {
-		if slices.Contains(running, n.ID()) {
-			out = append(out, resourceChanges(old, n, byID(now, n.ID()), "")...)
+		if !slices.Contains(running, n.ID()) {
+			continue
+		}
+		after := byID(now, n.ID())
+		lines := resourceChanges(old, n, after, "")
+		out = append(out, lines...)
+		if after != nil && lines != nil {
+			interrupted = append(interrupted, n.ID())
 		}
 	}
-	return out
+	return out, interrupted
 }
 
 // resourceChanges describes what resource.Delta has marked in one service. n is the service before the change, and

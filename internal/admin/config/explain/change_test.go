@@ -39,7 +39,7 @@ func TestResourceChanges(t *testing.T) {
 		"another address": {`<ip address="10.0.0.1"/>`, `<ip address="10.0.0.2"/>`,
 			[]string{"this stops ip:10.0.0.1 in service:s", "this removes ip:10.0.0.1 from service:s"}},
 	} {
-		got := explain.ResourceChanges(set(c.old), set(c.now), []string{"service:s"})
+		got, _ := explain.ResourceChanges(set(c.old), set(c.now), []string{"service:s"})
 		if diff := cmp.Diff(c.want, got); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}

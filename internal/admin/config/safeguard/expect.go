@@ -174,6 +174,7 @@ func (Checks) Expect(
 	if !touchesServices(old, next) {
 		return nil, nil
 	}
+	next = confchange.UnderOldNames(old, next)
 	byService := effects(old, next)
 	st, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).Status(ctx)
 	unknown := err != nil && !api.IsNotRunning(err)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/admin/config/explain"
 	"github.com/haobox/haobox/internal/api"
@@ -19,6 +20,7 @@ import (
 // Forecast implements configapply.Safeguards. rgmanager simulates the change with the code that will carry it out, so
 // a dry run cannot disagree with the real change.
 func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.Config) (f confchange.Forecast) {
+	next = confchange.UnderOldNames(old, next)
 	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
 	stopped := stoppedFirst(old, next)
 	simulated, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).
@@ -33,7 +35,7 @@ func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.
 		}
 		return f
 	}
-	f.Interruptions = explain.ResourceChanges(before, after, simulated.Running)
+	f.Interruptions, f.Interrupted = explain.ResourceChanges(before, after, simulated.Running)
 	for _, x := range simulated.Effects {
 		line := describeEffect(x)
 		if slices.Contains(stopped, x.Service) {
@@ -41,8 +43,11 @@ func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.
 		}
 		if x.From == "" { // The service is not running now.
 			f.Starts = append(f.Starts, line)
-		} else {
-			f.Interruptions = append(f.Interruptions, line)
+			continue
+		}
+		f.Interruptions = append(f.Interruptions, line)
+		if configured, _, _ := strings.Cut(x.Service, "@"); !slices.Contains(f.Interrupted, configured) {
+			f.Interrupted = append(f.Interrupted, configured)
 		}
 	}
 	return f

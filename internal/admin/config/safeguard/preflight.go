@@ -35,6 +35,7 @@ type Checks struct{}
 // Preflight implements configapply.Safeguards. Once there is a problem, it skips the checks that reach out to disks
 // and fence devices, unless Force makes the change go on.
 func (Checks) Preflight(ctx context.Context, env platform.Env, c configapply.Candidate) (f configapply.Findings) {
+	c.New = confchange.UnderOldNames(c.Old, c.New)
 	if touchesServices(c.Old, c.New) {
 		f = tryResources(ctx, env, c)
 		f.Problems = append(f.Problems, stranded(c.Old, c.New)...)
@@ -186,6 +187,7 @@ func isJoining(n api.Node) bool {
 
 // TakeOver implements configapply.Safeguards.
 func (Checks) TakeOver(ctx context.Context, env platform.Env, c configapply.Candidate) ([]string, error) {
+	c.New = confchange.UnderOldNames(c.Old, c.New)
 	request := api.PreflightRequest{
 		Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force,
 	}

@@ -63,7 +63,11 @@ func (Checks) Stop(ctx context.Context, env platform.Env, v configapply.Verifica
 		if !e.NeedsStop {
 			continue
 		}
-		if st, err := daemons.Status(ctx); err == nil && isDown(st.Service(e.Service)) {
+		st, err := daemons.Status(ctx)
+		if err == nil {
+			e.Service = st.PresentName(e.Service) // Before a rollback, it has the name that the change gave it.
+		}
+		if err == nil && isDown(st.Service(e.Service)) {
 			continue
 		}
 		v.Progress("stopping " + short(e.Service) + ", because its storage changes")
@@ -314,9 +318,9 @@ func (w *watch) remedy(s *api.Service) string {
 }
 
 // serviceFor returns the service that stands for one from before the change, or nil if that is removed. It may have
-// become a clone, or ceased to be one.
+// been renamed, have become a clone, or ceased to be one.
 func serviceFor(st *api.Status, name string) *api.Service {
-	s := st.Summary(name)
+	s := st.Summary(st.PresentName(name))
 	configured, _, isInstance := strings.Cut(name, "@") // An instance is named CLONE@NODE.
 	if s == nil && isInstance {
 		return st.Summary(configured)

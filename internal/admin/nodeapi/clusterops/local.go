@@ -120,10 +120,10 @@ func (l Local) describe(o confchange.Outcome) (change api.Change, added []string
 	if hint := trust.RemovalHint(oldDoc, doc); hint != "" && !o.RolledBack {
 		change.Notes = append(change.Notes, hint)
 	}
-	change.Interruptions = o.Forecast.Interruptions
+	change.Interruptions, change.Interrupted = o.Forecast.Interruptions, o.Forecast.Interrupted
 	change.Notes = append(change.Notes, o.Forecast.Starts...)
 	before := old.Set(resource.Builtin())
-	for _, top := range next.Set(resource.Builtin()).Tree {
+	for _, top := range confchange.UnderOldNames(old, next).Set(resource.Builtin()).Tree {
 		if before.TopLevel(top.Resource.Rule.Type, top.Resource.Name()) == nil {
 			added = append(added, top.ID())
 		}

@@ -72,6 +72,9 @@ func New(name string) Service { return Service{name: name} }
 // Name returns "type:name".
 func (s *Service) Name() string { return s.name }
 
+// Rename changes the name. All else stays, so whatever runs under the old name is known under the new one.
+func (s *Service) Rename(name string) { s.name, s.report.Service = name, name }
+
 // Tree returns the resources that the service was started with, or would be. It is nil if cluster.conf lacks them.
 func (s *Service) Tree() *resource.Node { return s.tree }
 

@@ -61,7 +61,7 @@ func (x *step) violation() string {
 		return "a failed first stop must count exactly when something may be running"
 	case s.LeftToAdmin() && (goodStop || !was.LeftToAdmin() && !was.StopFailed()):
 		return "it is left to an administrator without a failed stop"
-	case s.ReportInFlight() && (!s.HasReport() || s.Report() != was.Report()):
+	case s.ReportInFlight() && (!s.HasReport() || s.Report() != was.Report() && !x.is("Rename")):
 		return "a report is on its way that was not sent"
 	case x.is("PrepareStart BeginTask EndStrayStop") && s.StopFailed(),
 		x.is("BeginStart") && (s.LeftToAdmin() || s.StoppedForShutdown()):
@@ -91,7 +91,8 @@ func TestService_Invariants(t *testing.T) {
 			}
 			epoch, kind := random.Uint64N(3), state.ReportKind(random.IntN(3))
 			values := []any{&s, x.ok, epoch, kind, join, trees[random.IntN(3)], time.Unix(random.Int64N(3), 0),
-				state.ReportMsg{Kind: kind, Epoch: epoch}, api.SavedService{Started: x.ok, Epoch: epoch}}
+				state.ReportMsg{Kind: kind, Epoch: epoch}, api.SavedService{Started: x.ok, Epoch: epoch},
+				"service:new"}
 			args := make([]reflect.Value, m.Type.NumIn())
 			for i := range args {
 				fits := func(v any) bool { return reflect.TypeOf(v) == m.Type.In(i) }

@@ -312,6 +312,10 @@ func (h *daemonHost) Do(a executor.Action) {
 		h.publishTransition(a)
 		h.noteStart(a)
 		h.observer.changed[a.New.Name] = true
+	case executor.Renamed:
+		h.health.invalidate()
+		h.watch.onRename(a)
+		h.observer.changed[a.To] = true
 	case executor.WatchHealth:
 		h.checks.Watch(a.Target, h.explainChecks(a.Target, func(r healthcheck.Report) { h.Step(a.Checked(r)) }))
 	case executor.ForgetHealth:

@@ -115,6 +115,14 @@ func (x *resourceWatch) onServiceChange(a executor.Changed) {
 	}
 }
 
+// onRename watches a service under its new name. onConfig does that if this node does not have the file yet.
+func (x *resourceWatch) onRename(a executor.Renamed) {
+	if _, watched := x.services[a.From]; watched {
+		x.forgetService(a.From)
+		x.watchService(a.To)
+	}
+}
+
 // onAgentEnd watches what was started in a service that keeps running: a resource that a new configuration has, or
 // that was repaired.
 func (x *resourceWatch) onAgentEnd(service string, j resourceexec.Job, succeeded bool) {

@@ -390,7 +390,7 @@ func (h *daemonHost) decisions(all []state.Decision) (out []api.Decision) {
 		if d.To == 0 { // The entry only records a request, which leaves the state as it is.
 			d.To = d.From
 		}
-		x := api.Decision{Serial: d.Serial, Service: d.Service, Time: h.Core().TimeOfDay(d.At),
+		x := api.Decision{Serial: d.Serial, Service: d.Service, Formerly: d.Formerly, Time: h.Core().TimeOfDay(d.At),
 			Cause: d.Cause, Why: d.Why, From: d.From.String(), To: d.To.String()}
 		if d.Node != 0 {
 			x.Node = h.nodeName(d.Node)
