@@ -44,7 +44,10 @@ func (sc serviceCommands) service() *cli.Command {
 			{Name: "list", Usage: "list the services, and where they are running", Flags: []cli.Flag{jsonFlag()},
 				Action: action(0, 0, sc.listServices)},
 			{Name: "show", Usage: "show the state, settings and resources of a service", ArgsUsage: "NAME",
-				Flags: []cli.Flag{jsonFlag()}, Action: action(1, 1, sc.showService)},
+				Flags: []cli.Flag{
+					&cli.BoolFlag{Name: "command", Usage: "print the command that adds the service as it is now"},
+					jsonFlag(),
+				}, Action: action(1, 1, sc.showService)},
 			withDryRun(sc.forecastAction("start", 2), &cli.Command{
 				Name: "start", Usage: "start a stopped or failed service", ArgsUsage: "NAME [NODE]",
 				Description: "If the service has failed, this asks for confirmation, " +
@@ -72,7 +75,7 @@ func (sc serviceCommands) service() *cli.Command {
 				Action:    sc.place(service.Move),
 			}),
 			sc.serviceFreeze(), sc.serviceThaw(), sc.serviceRefresh(),
-			sc.promote(), sc.serviceSet(), sc.serviceGrow(),
+			sc.promote(), sc.serviceSet(), sc.serviceRename(), sc.serviceGrow(),
 			sc.serviceRemove(),
 		},
 	}
@@ -318,7 +321,18 @@ func serviceState(s service.Info) string {
 	return strings.Join(append([]string{s.State}, s.Flags...), ", ")
 }
 
+func (sc serviceCommands) showCommand(c *cli.Context) error {
+	command, err := call(c, sc.connection, service.ShowCommand, serviceName(c))
+	if err != nil {
+		return err
+	}
+	return sc.result(c, command, command.Script())
+}
+
 func (sc serviceCommands) showService(c *cli.Context) error {
+	if c.Bool("command") {
+		return sc.showCommand(c)
+	}
 	s, err := call(c, sc.connection, service.Show, serviceName(c))
 	if err != nil {
 		return err

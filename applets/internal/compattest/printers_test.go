@@ -89,6 +89,7 @@ var printers = map[string][]string{
 	"haobox.serviceCommands.listServices": haobox("service list"),
 	"haobox.serviceCommands.refreshAll":   haobox("service refresh"),
 	"haobox.serviceCommands.serviceGrow":  haobox("service grow"),
+	"haobox.serviceCommands.showCommand":  haobox("service show"),
 	"haobox.serviceCommands.showService":  haobox("service show"),
 	"haobox.setupCommands.runInvite":      haobox("node invite"),
 	"haobox.setupCommands.runInit":        haobox("init"),
@@ -98,7 +99,7 @@ var printers = map[string][]string{
 	"haobox.statusCommands.why":           haobox("why"),
 	"haobox.terminal.serviceResult": haobox("service add", "service start", "service stop", "service restart",
 		"service move", "service freeze", "service thaw", "service refresh", "service promote", "service set",
-		"service remove", "postgres rebuild", "postgres restore", "postgres upgrade"),
+		"service rename", "service remove", "postgres rebuild", "postgres restore", "postgres upgrade"),
 	"haobox.tool.fenceHistory": haobox("fence history"), // It lists the objects of fence_history.
 	"haobox.tool.version":      haobox("version"),
 

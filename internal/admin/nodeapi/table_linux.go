@@ -68,6 +68,7 @@ func Table(node clusterops.Local) rpc.Table {
 		// Services
 		service.List.Handle(services.List),
 		service.Show.Handle(services.Show),
+		service.ShowCommand.Handle(services.ShowCommand),
 		service.GetOutput.Handle(services.GetOutput),
 		service.Start.Handle(services.Start),
 		service.Stop.Handle(services.Stop),
@@ -83,6 +84,7 @@ func Table(node clusterops.Local) rpc.Table {
 		service.CheckAction.Handle(services.CheckAction),
 		service.ProposeCheck.Handle(services.ProposeCheck),
 		service.Set.Handle(services.Set),
+		service.Rename.Handle(services.Rename),
 		service.Remove.Handle(services.Remove),
 		service.Grow.Handle(services.Grow),
 

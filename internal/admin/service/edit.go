@@ -489,14 +489,11 @@ func (d definition) domain() *resource.Domain {
 	return set.DomainOf(set.At(d.elem))
 }
 
-// domainPrefix begins the name of a failover domain that --prefer has made.
-const domainPrefix = "prefer-"
-
 // ownDomain returns the failover domain that was made for this service and serves no other, or nil.
 func (d definition) ownDomain() *xmldoc.Element {
 	set := resource.Outline(d.doc.Root)
 	domain := set.DomainOf(set.At(d.elem))
-	if domain == nil || !strings.HasPrefix(domain.Name, domainPrefix) {
+	if domain == nil || !strings.HasPrefix(domain.Name, config.OwnDomainPrefix) {
 		return nil
 	}
 	shares := func(other *resource.Node) bool { return other.Elem != d.elem && set.DomainOf(other) == domain }
@@ -554,7 +551,7 @@ func (s *Spec) editPreferences(d definition) error {
 	}
 	domain := d.ownDomain()
 	if domain == nil {
-		name := d.freeName("failoverdomain", domainPrefix+d.name())
+		name := d.freeName("failoverdomain", config.OwnDomainPrefix+d.name())
 		domain = xmldoc.NewElement("failoverdomain", "name", name, "ordered", "1")
 		if before != nil {
 			domain.Set("restricted", xmldoc.Flag(before.Restricted), "nofailback", xmldoc.Flag(before.NoFailback))

@@ -20,8 +20,8 @@ type revision struct {
 	spec *Spec
 	// service is its state at the beginning.
 	service *api.Service
-	// edited is the service as the last edit has left it.
-	edited definition
+	// original is the service as the last edit has found it, and edited as that has left it.
+	original, edited definition
 }
 
 func (r *revision) edit(doc *xmldoc.Document) error {
@@ -29,6 +29,7 @@ func (r *revision) edit(doc *xmldoc.Document) error {
 	if err != nil {
 		return err
 	}
+	r.original, _ = find(doc.Clone(), r.service.Name) // The copy has it too.
 	err = r.spec.edit(d)
 	r.edited = d
 	return err
@@ -63,6 +64,9 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 		o.Progress(fmt.Sprintf("this replaces %s; to keep what %s has, use --add",
 			strings.Join(spec.displaced, ", "), shortName(s.Name)))
 	}
+	if len(plan.Interruptions) > 0 {
+		plan.Interruptions = append(plan.Interruptions, consequences(st, r.original, r.edited, plan.Interrupted)...)
+	}
 	if !plan.Changed || o.Options.Check {
 		result := resultOf(s, plan.Changed)
 		result.Change = &plan
@@ -85,7 +89,7 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 	if err == nil && mayChangePorts {
 		err = o.offerPorts(ctx, r.edited, spec, before, &result)
 	}
-	change.Interruptions = plan.Interruptions
+	change.Interruptions, change.Interrupted = plan.Interruptions, plan.Interrupted
 	result.Change = &change
 	return result, err
 }

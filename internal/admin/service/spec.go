@@ -270,7 +270,7 @@ func (s *Spec) setAttribute(key, value string) error {
 	isChoice := legal != nil && value != ""
 	switch {
 	case key == "name":
-		return fmt.Errorf("a service cannot be renamed; remove it, and add %s", value)
+		return errors.New(`the name is not an attribute; use "haobox service rename"`)
 	case isChoice && !slices.Contains(legal, value):
 		return fmt.Errorf("the %s '%s' is not one of %s%s",
 			key, value, strings.Join(legal, ", "), suggest.Hint(value, legal))
