@@ -82,6 +82,11 @@ var accessTable = []struct{ request, who, form string }{
 	{"GET c/edit/domain", editors, ""},
 	{"GET c/quorum-device", viewers, ""},
 	{"GET c/add-service", editors, ""},
+	{"GET c/add-part?name=web", editors, ""},
+	{"GET c/rename-service?name=web", editors, ""},
+	{"GET c/take-out?name=web", editors, ""},
+	{"GET c/service-command?name=web", editors, ""},
+	{"GET c/grow-disk?name=web", editors, "-"}, // see TestServiceCare_Grow
 	{"GET c/secret", editors, ""},
 	{"GET c/review", editors, ""},
 	{"GET c/add-nodes", "members " + owners, ""},
@@ -98,8 +103,12 @@ var accessTable = []struct{ request, who, form string }{
 	{"POST c/edit/domain", editors, "name=new"},
 	{"POST c/move" + atShare, editors, "way=up"},
 	{"POST c/delete" + atShare, editors, ""},
-	{"POST c/accept-differences", editors, "-"},   // see the lab case nodes-are-compared
-	{"POST c/add-service", editors, "-"},          // see TestNewService
+	{"POST c/accept-differences", editors, "-"}, // see the lab case nodes-are-compared
+	{"POST c/add-service", editors, "-"},        // see TestNewService
+	{"POST c/add-part?name=web", editors, "-"},  // see TestServiceCare
+	{"POST c/rename-service?name=web", editors, "-"},
+	{"POST c/take-out?name=web", editors, "-"},
+	{"POST c/grow-disk?name=web", editors, "-"},
 	{"POST c/remove-quorum-device", editors, "-"}, // It needs corosync.
 	{"POST c/secret", editors, "name=new&value=new-hush"},
 	{"POST c/sync", editors, "version=2"},

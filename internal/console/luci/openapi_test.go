@@ -45,6 +45,8 @@ var forwarded = map[string]string{
 	"POST service-action": "service.move", "POST promote": "service.promote", "POST fence-check": "fence.check",
 	"disarm": "cluster.disarm", "POST arm": "cluster.arm", "POST unlock": "cluster.unlock",
 	"POST accept-differences": "service.set", "add-service": "service.add",
+	"add-part": "service.set", "rename-service": "service.rename", "grow-disk": "service.grow",
+	"take-out": "service.remove", "GET service-command": "service.command",
 	"GET quorum-device": "qdevice.status", "POST remove-quorum-device": "qdevice.remove",
 	"POST test-alerts": "alert.test",
 	"GET logs":         "logs.get", "GET doctor": "node.doctor", "secret": "secret.set",

@@ -11,6 +11,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -99,7 +102,8 @@ func (r accountPages) grantServices(f field, has []access.Permission) []access.P
 }
 
 // endServiceGrants takes away the permissions for services that doc removes, before luci uses doc. It
-// does the same for those that doc adds: such a permission is left over from an earlier service of that name.
+// does the same for those that doc adds: such a permission is left over from an earlier service of that name. The
+// permissions for a service that doc renames follow it.
 //
 // A failure goes to the log and the audit log, but does not keep luci from using doc, which the cluster has already.
 // A permission that survives the removal of its service has nothing to act on, and luci tries again to end it when a
@@ -112,11 +116,42 @@ func (c *cluster) endServiceGrants(doc *xmldoc.Document) {
 	if maps.Equal(before, after) {
 		return
 	}
+	renames := confchange.Renames(config.Decode(old), config.Decode(doc))
+	renamed := func(name string) string { // It returns "" unless the service has a new name that can be given.
+		if to := status.Short(renames["service:"+name]); before[name] && after[to] {
+			return to
+		}
+		return ""
+	}
 	err := c.s.accounts.endGrants(c.name, "the service was removed", func(p access.Permission) bool {
 		name, ok := p.Service()
-		return ok && !(before[name] && after[name])
+		return ok && !(before[name] && after[name]) && renamed(name) == ""
 	})
+	for name := range before {
+		if to := renamed(name); to != "" {
+			err = errors.Join(err, c.s.accounts.moveGrants(c.name, access.RunService(name), access.RunService(to)))
+		}
+	}
 	c.s.warn("end permissions for services of "+c.name, err)
+}
+
+// moveGrants replaces the permission for a service that has been renamed, and says so in the audit log.
+func (s *accountStore) moveGrants(cluster string, from, to access.Permission) (err error) {
+	for _, name := range s.stored("users") {
+		if u, damaged := s.user(name); damaged != nil || !slices.Contains(u.Clusters[cluster], from) {
+			continue
+		}
+		failed := s.updateUser(name, mustExist, func(u *user) error {
+			if i := slices.Index(u.Clusters[cluster], from); i >= 0 {
+				u.Clusters[cluster][i] = to
+			}
+			return nil
+		})
+		action := fmt.Sprintf("Replace %v of user %s with %v: the service was renamed", from, name, to)
+		s.audit(auditEntry{Cluster: cluster, Action: action}, failed)
+		err = errors.Join(err, failed)
+	}
+	return err
 }
 
 // endGrants takes some permissions for a cluster from everybody, and says so in the audit log.

@@ -184,7 +184,8 @@ func (r servicePages) servicePage() error {
 		return r.show(p)
 	}
 	uptime, log := r.observedCards(name)
-	p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name)}, tree, []*card{uptime, log})
+	p.Cards = slices.Concat(r.dataCards(name), p.Cards, []*card{r.controlCard(name)}, r.careCards(name), tree,
+		[]*card{uptime, log})
 	// A clone as a whole has no such card, because each instance has its own reasons.
 	if asked := r.PathValue("name"); r.scope.state.row(asked).Instances == nil {
 		p.Cards = append(p.Cards, r.whyCard(asked))
