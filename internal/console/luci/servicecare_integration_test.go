@@ -35,7 +35,9 @@ func TestServiceCare(t *testing.T) {
 	command := strings.TrimSpace(n.Run("haobox", "service", "show", "store", "--command"))
 	b.click("Show as a Command").sees(command, "--script /etc/init.d/db --script /etc/init.d/more")
 
-	b.click("Back to store").click("Take Out").fill("Copy Its Data to", "n2").click("Take Out").sees("no shared")
+	// It has no disk, so the node refuses to copy its data.
+	b.click("Back to store").click("Take Out").fill("Copy Its Data to", "n2").click("Take Out").
+		sees("Copy Its Data to", "!and remove it?")
 	b.fill("Copy Its Data to", "None: it stays on the shared disks").click("Take Out").sees("and remove it?")
 	n.has(t, `name="store"`)
 	b.click("Take Out").sees("store has been taken out")

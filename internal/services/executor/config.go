@@ -57,7 +57,8 @@ func (rc *reconfigurer) configure(ev Config) {
 		for name, n := range rc.conf.tree {
 			rc.services.get(name).Configure(n)
 		}
-		for _, k := range rc.savedUnderPresentNames() {
+		// These are the services that the previous rgmanager has left here.
+		for _, k := range UnderNamesOf(ev.Set, rc.opt.Name, rc.opt.Saved) {
 			rc.services.get(k.Name).Restore(k)
 		}
 	case p.Version <= rc.conf.policy.Version:

@@ -93,17 +93,32 @@ func (rt *readinessTracker) rename(from, to string) {
 	rt.own.Shortfalls = state.NewReadiness(all).Shortfalls
 }
 
-// savedUnderPresentNames returns the services that the previous process has left here, with the names that they have
-// in this process's first configuration. That process may have ended in the middle of a rename.
-func (rc *reconfigurer) savedUnderPresentNames() []api.SavedService {
-	saved, was, is := slices.Clone(rc.opt.Saved), resource.Fingerprints{}, resource.Fingerprints{}
+// UnderNamesOf returns the services that may be running on a node with the names that they have in some resources. In
+// the middle of a rename, one of the two is ahead of the other.
+func UnderNamesOf(set *resource.Set, node string, saved []api.SavedService) []api.SavedService {
+	was, is := resource.Fingerprints{}, resource.Fingerprints{}
 	for _, k := range saved {
 		was[k.Name] = k.Fingerprint
 	}
-	for name := range rc.conf.tree {
-		is[name] = rc.services.get(name).fingerprint
+	trees, matched := make(map[string]*resource.Node, len(set.Tree)), 0
+	for _, top := range set.Tree {
+		name := top.ID()
+		if top.Instances() != 0 {
+			name = resource.InstanceName(name, node)
+		}
+		trees[name] = top
+		if _, same := was[name]; same {
+			matched++
+		}
+	}
+	if matched == len(was) { // This is the usual case, and must be cheap with thousands of services.
+		return saved
+	}
+	for name, top := range trees {
+		is[name] = top.Fingerprint()
 	}
 	renames := resource.FindRenames(was, is)
+	saved = slices.Clone(saved)
 	for i := range saved {
 		saved[i].Name = renames.Follow(saved[i].Name)
 	}

@@ -47,7 +47,10 @@ func (h *daemonHost) alignPermits() {
 		claims := append(rivals.Claims(resources, h.Name()), rivals.Claims(resources, "")...)
 		g.resources, g.permits = resources, rivals.PermitsOf(claims)
 	}
-	if err := g.permits.Align(h.d.Env.FS, g.here); err != nil {
+	if len(g.permits) == 0 {
+		return
+	}
+	if err := g.permits.Align(h.d.Env.FS, executor.UnderNamesOf(g.resources, h.Name(), g.here)); err != nil {
 		h.d.Warnf("%v", err)
 	}
 }
