@@ -60,6 +60,89 @@ func TestIntervention_NoStartOnceFrozen(t *testing.T) {
 	r.want("1: status a")
 }
 
+// The check passes, but has found another process than the last one.
+func TestIntervention_NewProcess(t *testing.T) {
+	t.Parallel()
+	for failures, report := range []resource.Report{{Restarted: true}, {Crash: "it has ended"}} {
+		r := newRig(t, 2, webWithUnits)
+		watch := r.proc(1).checks.lastID
+		r.slow["1: status a"] = true
+		r.send(1, Check{Service: "service:web"})
+		r.send(1, AgentEnded{ID: r.running["1: status a"], Report: report})
+		r.want("1: status a")
+		if got := r.shownAs("web").Failures.Count; int(got) != failures {
+			t.Errorf("%+v: %d failures", report, got)
+		}
+		if r.proc(1).checks.lastID == watch {
+			t.Errorf("%+v: no new grace period", report)
+		}
+	}
+}
+
+// stopByHand lets the checks on node 1 find that an administrator has stopped some units.
+func (r *rig) stopByHand(units ...string) {
+	r.t.Helper()
+	r.fault = resource.Requested
+	r.breaks(units...)
+}
+
+// The others hear of the stop at once. It is one outage, however many units and checks it concerns.
+func TestIntervention_IsOneOutage(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, webWithUnits)
+	r.stopByHand("a", "b")
+	for _, wait := range []time.Duration{0, 2 * time.Second} {
+		r.wait(wait)
+		heard := r.proc(2).st.Node(1).Readiness.Outages
+		if len(heard) != 1 || heard[0].Resource != "systemd:a" || len(r.proc(1).services.inOutage) != 1 {
+			t.Errorf("after %v, the owner has %d outages, and the other node has heard of %+v",
+				wait, len(r.proc(1).services.inOutage), heard)
+		}
+	}
+}
+
+// The unit is running again, so the service must not be shown as down while the rest of the check goes on.
+func TestIntervention_FinishedRestartIsNotShown(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 2, webWithUnits)
+	r.slow["1: status a"], r.slow["1: status b"] = true, true
+	r.send(1, Check{Service: "service:web"})
+	r.send(1, AgentEnded{ID: r.running["1: status a"], Report: resource.Report{Restarted: true}})
+	r.send(1, Tick{})
+	if h := r.shownAs("web").Health; h.Outage {
+		t.Errorf("its health is %+v", h)
+	}
+}
+
+// An outage that the state cannot keep would be sent again and again.
+func TestIntervention_WhenNobodyIsTold(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(*state.State){
+		"in version 8":           func(st *state.State) { st.Version = 8 },
+		"when the service stops": func(st *state.State) { st.Records["service:web"].State = api.ServiceStopping },
+	} {
+		r := newRig(t, 2, webWithUnits)
+		r.stopByHand("a")
+		change(r.proc(1).st)
+		if got := r.proc(1).readiness.lastingOutages(); len(got) > 0 {
+			t.Errorf("%s, the owner reports %+v", name, got)
+		}
+	}
+}
+
+// The history must not call it a fault, and the new server needs its whole grace period.
+func TestIntervention_EndsAsARequest(t *testing.T) {
+	t.Parallel()
+	r, _, l, _ := owner(t, webWithUnits)
+	r.stopByHand("a")
+	r.still = true
+	clear(r.fails)
+	r.wait(2 * time.Second)
+	if m := l.Report(); m.Code != state.CodeOutlasted || !m.Requested || l.outlastedIn != 0 {
+		t.Errorf("it reports %+v, and has outlasted a fault in epoch %d", m, l.outlastedIn)
+	}
+}
+
 func TestIntervention_IsNotBlamedForACrash(t *testing.T) {
 	t.Parallel()
 	r, _, l, _ := owner(t, webWithUnits)
