@@ -20,6 +20,11 @@
       <shortdesc lang="en">Block device</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="subdir">
+      <longdesc lang="en">Mount only the directory .haobox-dirs/SUBDIR of the file system. Several resources of one service can then share the device, if each has its own subdir and none is defined under resources. A missing directory is created with the owner and the mode of the mount point.</longdesc>
+      <shortdesc lang="en">Its own directory on a disk that has several</shortdesc>
+      <content type="string"/>
+    </parameter>
     <parameter name="fstype">
       <longdesc lang="en">ext2, ext3, ext4, btrfs, jfs, xfs, reiserfs, vfat, tmpfs or vxfs; detected if not given.</longdesc>
       <shortdesc lang="en">Type of the file system</shortdesc>

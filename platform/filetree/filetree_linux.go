@@ -39,6 +39,12 @@ type Tree struct {
 	IgnoreXattrs []string
 }
 
+// OwnXattrs returns the extended attributes that belong to a file system, and not to its files. XFS shows root its
+// ACLs a second time under the first two.
+func OwnXattrs() []string {
+	return []string{"trusted.SGI_ACL_FILE", "trusted.SGI_ACL_DEFAULT", "security.evm", "btrfs.compression"}
+}
+
 // Names returns the entries of Dir that belong to the tree.
 func (t Tree) Names() (names []string, err error) {
 	entries, err := os.ReadDir(t.Dir)

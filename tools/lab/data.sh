@@ -42,3 +42,5 @@ disk_has() {
 	done
 	wrong "the service does not have \"$1\""
 }
+# around_cp BEFORE AFTER: shell commands that run beside each copy on the node $COPIER (n1). $3 is its original, and $4 the copy.
+around_cp() { must "${COPIER:-n1}" "printf '%s\n' '#!/bin/sh' '$1' '/bin/cp \"\$@\" || exit' '$2' >/usr/local/bin/cp; chmod +x /usr/local/bin/cp"; }

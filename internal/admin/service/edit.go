@@ -184,6 +184,7 @@ func (s *Spec) edit(d definition) error {
 	// s.lists come from options such as --ip and --fs, and replace all resources of their types. The types are in the
 	// order of a start. --fs stands for both kinds of file systems.
 	s.displaced = nil
+	mounts := d.mountsBefore()
 	for _, kinds := range [][]string{{"lvm"}, {"fs", "netfs"}, {"ip"}, {"script"}, {"systemd"}} {
 		wanted := slices.DeleteFunc(slices.Clone(s.lists), func(e *xmldoc.Element) bool {
 			return !slices.Contains(kinds, e.Name)
@@ -194,6 +195,9 @@ func (s *Spec) edit(d definition) error {
 		if err := d.replace(s.replaceable(d, kinds, wanted), wanted); err != nil {
 			return err
 		}
+	}
+	if err := s.shareDisks(d, mounts); err != nil {
+		return err
 	}
 	for _, reference := range s.references {
 		if err := d.refer(reference); err != nil {
@@ -587,6 +591,9 @@ func (s *Spec) checkEdit(old, now *xmldoc.Document) error {
 	isUnknown := func(e *xmldoc.Element) bool { return ruleOf(e.Name) == nil }
 	if slices.ContainsFunc(slices.Concat(s.resources, s.references), isUnknown) {
 		return nil
+	}
+	if err := checkCollisions(old, now); err != nil {
+		return err
 	}
 	if fault := edit.NewIssues(old, now, config.Options{}).Fault; fault != nil {
 		return errors.New(fault.Message())

@@ -57,7 +57,8 @@ func resourceOptions() []Option {
 		{Name: "ip", Arg: "ADDRESS", Label: "IP Address", Common: true, Words: true,
 			Usage: "an IP address that moves with the service, such as 10.0.0.5/24"},
 		{Name: "fs", Arg: "DEVICE:DIR", Label: "File System", Common: true, Words: true,
-			Usage: "a file system, such as LABEL=shop:/srv/www or nas:/shop:/srv/www"},
+			Usage: "a directory on a shared disk, such as LABEL=shop:/srv/www or nas:/shop:/srv/www; " +
+				"several can have the same device"},
 		{Name: "lvm", Arg: "GROUP", Label: "Volume Group", Common: true, Words: true,
 			Usage: "an LVM volume group, activated only where the service runs"},
 		{Name: "unit", Arg: "UNIT", Label: "Systemd Unit", Common: true, Words: true,

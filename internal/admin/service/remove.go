@@ -12,68 +12,90 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
+// removal is one call of Remove.
+type removal struct {
+	// status is that at the beginning.
+	status *api.Status
+	// id is the name as the user has given it. Each run of edit sets it to the full name, and the other fields too.
+	id string
+	// before is the service in a copy of the file that still has it.
+	before definition
+	// ids are the service and the clones that go with it.
+	ids []string
+	// change is what has changed in the configuration, or would.
+	change api.Change
+}
+
+func (r *removal) edit(doc *xmldoc.Document) error {
+	d, err := find(doc, r.id)
+	if err != nil {
+		return err
+	}
+	r.id = d.id()
+	r.before, _ = find(doc.Clone(), r.id) // It has just been found.
+	r.ids, err = d.remove()
+	return err
+}
+
 // Remove asks, stops a service, and takes it out of the configuration. A service that cannot be stopped stays in it.
 func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
-	o, name := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting), in.Service
-	if in.DataTo != "" {
-		return Result{}, errors.New("this release cannot copy the data to a node")
-	}
+	o := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting)
 	st, err := o.status(ctx)
 	if err != nil {
 		return Result{}, err
 	}
-	// Each run of edit sets ids to the service and the clones that go with it, and left to the notes on what remains.
-	var ids, left []string
-	edit := func(doc *xmldoc.Document) error {
-		d, err := find(doc, name)
-		if err != nil {
-			return err
-		}
-		name, left = d.id(), d.leftBehind()
-		ids, err = d.remove()
+	r := &removal{status: st, id: in.Service}
+	r.change, err = o.change(ctx, new(Spec), checkOnly, r.edit)
+	switch {
+	case err == nil && in.DataTo != "":
+		err = o.removeWithData(ctx, r, in.DataTo)
+	case err == nil && !o.Options.Check:
+		err = o.remove(ctx, r)
+	}
+	result := Result{Name: shortName(r.id), Changed: true, Change: &r.change}
+	if err == nil && !o.Options.Check {
+		result.State = "removed"
+	}
+	return result, err
+}
+
+// remove is the rest of Remove for a service whose data stays on its disks.
+func (o Operator) remove(ctx context.Context, r *removal) error {
+	st, name := r.status, shortName(r.id)
+	s := st.Summary(r.id) // It is nil if rgmanager has left the service out for a fault.
+	if err := hindrance(st, s, withoutStart); err != nil {
 		return err
 	}
-	change, err := o.change(ctx, new(Spec), checkOnly, edit)
-	result := Result{Name: shortName(name), Changed: true, Change: &change}
-	if err != nil || o.Options.Check {
-		return result, err
-	}
-	s := st.Summary(name) // It is nil if rgmanager has left the service out for a fault.
-	if err := hindrance(st, s, withoutStart); err != nil {
-		return Result{}, err
-	}
-	question := fmt.Sprintf("Remove %s? Its data stays on the disks.", result.Name)
+	question := fmt.Sprintf("Remove %s? Its data stays on the disks.", name)
 	if s != nil && s.OwnerName != "" {
-		question = fmt.Sprintf("Stop %s on %s, and remove it? Its data stays on the disks.", result.Name, s.OwnerName)
+		question = fmt.Sprintf("Stop %s on %s, and remove it? Its data stays on the disks.", name, s.OwnerName)
 	}
-	for _, id := range ids[1:] { // The first is the service itself.
+	for _, id := range r.ids[1:] { // The first is the service itself.
 		question = fmt.Sprintf("The instances of %s are stopped and removed with it.\n%s", shortName(id), question)
 	}
 	if err := o.Confirm(question); err != nil {
-		return Result{}, err
+		return err
 	}
 	// Only the services that rgmanager knows can be stopped.
-	stopped := slices.DeleteFunc(slices.Clone(ids), func(id string) bool { return st.Summary(id) == nil })
+	stopped := slices.DeleteFunc(slices.Clone(r.ids), func(id string) bool { return st.Summary(id) == nil })
 	unclean, err := o.stopForRemoval(ctx, stopped)
 	if err != nil {
-		return Result{}, err
+		return err
 	}
-	change, err = o.change(ctx, new(Spec), applyChange, edit)
+	r.change, err = o.change(ctx, new(Spec), applyChange, r.edit)
 	if err != nil {
-		err = o.startAgain(ctx, st, stopped, err)
+		return o.startAgain(ctx, st, stopped, err)
 	}
+	left := r.before.leftBehind()
 	if unclean {
-		left = []string{"warning: " + result.Name + " could not be stopped, so its servers may still be running, " +
+		left = []string{"warning: " + name + " could not be stopped, so its servers may still be running, " +
 			"and its disks may still be mounted"}
 	}
-	if err == nil {
-		o.awaitRelease(ctx, st.Service(name), change.Version)
-		for _, line := range left {
-			o.Progress(line)
-		}
+	o.awaitRelease(ctx, st.Service(r.id), r.change.Version)
+	for _, line := range left {
+		o.Progress(line)
 	}
-	result.State = "removed"
-	return result, err
+	return nil
 }
 
 // stopForRemoval stops services in order. With --force it goes on after a stop that has failed, and reports that as
@@ -103,11 +125,11 @@ func (o Operator) startAgain(ctx context.Context, before *api.Status, stopped []
 	return err
 }
 
-// awaitRelease waits until the nodes have handed a replicated database back to its administrator, after a version of
-// the configuration has removed it. They also do that unasked, so a failure is only a warning. role is the removed
-// service as it was before. If it is nil or not a replicated database, there is nothing to wait for.
+// awaitRelease waits until the nodes no longer guard the units of a service, or the data of a replicated database,
+// after a version of the configuration has removed it. They also do that unasked, so a failure is only a warning. role
+// is the removed service as it was before, or nil if rgmanager did not know it.
 func (o Operator) awaitRelease(ctx context.Context, role *api.Service, version int) {
-	if role == nil || role.Replication == nil {
+	if role == nil {
 		return
 	}
 	answer, err := o.daemons().Preflight(ctx, api.PreflightRequest{GiveBack: version})
@@ -116,7 +138,7 @@ func (o Operator) awaitRelease(ctx context.Context, role *api.Service, version i
 	}
 	if err != nil {
 		o.Progress("warning: " + err.Error())
-	} else if primary := role.Replication.Primary; primary != "" {
-		o.Progress("you can start the servers by hand again: " + primary + " as the primary, the others as standbys")
+	} else if r := role.Replication; r != nil && r.Primary != "" {
+		o.Progress("you can start the servers by hand again: " + r.Primary + " as the primary, the others as standbys")
 	}
 }

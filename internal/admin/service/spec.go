@@ -115,7 +115,11 @@ func parseSwitch(set func(bool)) func(string) error {
 }
 
 // systemFolders must not be mount points of a service, because its stop kills all processes that use the mount.
-var systemFolders = []string{"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var", "/var/lib"}
+// Every node needs its own of those below /etc.
+var systemFolders = []string{
+	"/", "/boot", "/dev", "/etc", "/proc", "/run", "/sys", "/tmp", "/usr", "/var", "/var/lib",
+	"/etc/cluster", "/etc/corosync", "/etc/systemd", "/etc/systemd/system",
+}
 
 // IsEmpty reports whether nothing has been said.
 func (s *Spec) IsEmpty() bool {
@@ -167,6 +171,10 @@ func (s *Spec) Address(word string) error {
 // FileSystem takes "DEVICE:MOUNTPOINT", or "HOST:/EXPORT:MOUNTPOINT" for NFS.
 func (s *Spec) FileSystem(word string) error {
 	at := strings.LastIndex(word, ":/") // The names in /dev/disk/by-path have colons too.
+	isTag := regexp.MustCompile(`^(PART)?(LABEL|UUID)=.`).MatchString(word)
+	if isTag { // Any further ":/" is a part of the mount point.
+		at = strings.Index(word, ":/")
+	}
 	if at <= 0 {
 		return fmt.Errorf("'%s' is not DEVICE:MOUNTPOINT; write it like LABEL=shop:/srv/www", word)
 	}
@@ -177,7 +185,7 @@ func (s *Spec) FileSystem(word string) error {
 	if host, export, remote := strings.Cut(device, ":/"); remote && !path.IsAbs(device) {
 		return s.list("netfs", "host", strings.Trim(host, "[]"), "export", "/"+export, "mountpoint", point)
 	}
-	if !path.IsAbs(device) && !regexp.MustCompile(`^(PART)?(LABEL|UUID)=.`).MatchString(device) {
+	if !path.IsAbs(device) && (!isTag || strings.HasSuffix(device, "=")) {
 		return fmt.Errorf("'%s' is not a device; give its path, LABEL=%[1]s or UUID=", device)
 	}
 	return s.list("fs", "device", device, "mountpoint", point)

@@ -115,6 +115,9 @@ type Impact struct {
 	CheckChanged bool `json:"check_changed,omitempty"`
 	// NeedsStop says that all of it has to stop before the change.
 	NeedsStop bool `json:"needs_stop,omitempty"`
+	// ExtendsDisk says that one of its disks gets another directory. The change itself disables and freezes it for
+	// that, so those states are not a person's decision.
+	ExtendsDisk bool `json:"extends_disk,omitempty"`
 }
 
 // Demands say how strictly a service is verified after a change.

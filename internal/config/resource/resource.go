@@ -173,9 +173,17 @@ func (x *index) store(r *Resource) (*Attr, *Resource) {
 		if a.Inherited || !identifies {
 			continue
 		}
-		if other := x.taken[key{r.Rule.Type, a.Name, a.Value}]; other != nil {
+		other := x.taken[key{r.Rule.Type, a.Name, a.Value}]
+		if other != nil && !mayShare(a, r, other) {
 			return a, other
 		}
+	}
+	if subdir := r.Attr(AttrSubdir); subdir != nil && r.Rule.Type == "fs" {
+		k := key{r.Rule.Type, AttrSubdir, r.Value("device") + "\x00" + subdir.Value}
+		if other := x.taken[k]; other != nil {
+			return subdir, other
+		}
+		x.taken[k] = r
 	}
 	for i := range r.Attrs {
 		a := &r.Attrs[i]

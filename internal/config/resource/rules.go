@@ -173,6 +173,7 @@ var builtinRules = [...]Rule{
 		{Name: "name", Primary: true, ContentType: "string", Short: "Name of the file system resource", Long: "Name of the file system resource."},
 		{Name: "mountpoint", Unique: true, Required: true, ContentType: "string", Short: "Mount point", Long: "The mount point; it is created if it is missing."},
 		{Name: "device", Unique: true, Required: true, ContentType: "string", Short: "Block device", Long: "Block device, LABEL=, UUID=, PARTLABEL= or PARTUUID=."},
+		{Name: "subdir", ContentType: "string", Short: "Its own directory on a disk that has several", Long: "Mount only the directory .haobox-dirs/SUBDIR of the file system. Several resources of one service can then share the device, if each has its own subdir and none is defined under resources. A missing directory is created with the owner and the mode of the mount point."},
 		{Name: "fstype", ContentType: "string", Short: "Type of the file system", Long: "ext2, ext3, ext4, btrfs, jfs, xfs, reiserfs, vfat, tmpfs or vxfs; detected if not given."},
 		{Name: "force_unmount", ContentType: "boolean", Short: "Kill the processes that prevent unmounting", Long: "1: kill the processes that use the file system, including those in containers, and release anything else that keeps it busy."},
 		{Name: "quick_status", ContentType: "boolean", Short: "Check only the mount table", Long: "1: check only the mount table."},

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/service/appdata"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/config"
@@ -31,6 +32,8 @@ type effect struct {
 	// needsStop says that the whole service must stop before the change. Either storage is added or removed while a
 	// server would keep running on it, or the service is a donor.
 	needsStop bool
+	// extendsDisk says that one of its disks gets another directory, which also needs such a stop.
+	extendsDisk bool
 	// startsProcesses says that a resource starts which may run processes, and startsUnit that it is a unit.
 	startsProcesses, startsUnit bool
 	// checkChanged says that the health check is new or differs.
@@ -77,7 +80,9 @@ func (e effect) expectation(s *api.Service) configapply.Expectation {
 			Unhealthy: unhealthy || s.State != api.ServiceStarted,
 			Reached:   h.Peer == api.HealthPassing && samePort,
 		},
-		Impact: configapply.Impact{Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged},
+		Impact: configapply.Impact{
+			Changed: e.changed, NeedsStop: e.needsStop, CheckChanged: e.checkChanged, ExtendsDisk: e.extendsDisk,
+		},
 		Demands: configapply.Demands{
 			Grace:    max(e.grace, learnedGrace),
 			MustHold: e.changed && e.startsProcesses && watched,
@@ -141,7 +146,8 @@ func effectOn(was, now *resource.Node) (e effect) {
 			storageChanges = true
 		}
 	})
-	e.needsStop = storageChanges && serverKeepsRunning
+	e.extendsDisk = appdata.ExtendsDisk(was, now)
+	e.needsStop = storageChanges && serverKeepsRunning || e.extendsDisk
 	e.noteCheck(was.HealthCheck(), now.HealthCheck())
 	return e
 }

@@ -11,8 +11,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/admin/service/appdata"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/services/verify"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
@@ -56,7 +58,8 @@ const (
 
 // Stop implements configapply.Safeguards. It stops the services whose storage changes. Otherwise rgmanager would
 // change only the storage, under a server that is still running. It uses "stop" and not "disable", so that rgmanager
-// starts the service again by itself with the next configuration.
+// starts the service again by itself with the next configuration. Only a service that is frozen for a copy is
+// disabled, because the thaw would start it too early.
 func (Checks) Stop(ctx context.Context, env platform.Env, v configapply.Verification) error {
 	daemons := api.NewClient(env.FS).WithLimit(v.Limit)
 	for _, e := range v.Services {
@@ -71,7 +74,11 @@ func (Checks) Stop(ctx context.Context, env platform.Env, v configapply.Verifica
 			continue
 		}
 		v.Progress("stopping " + short(e.Service) + ", because its storage changes")
-		a, err := daemons.Request(ctx, api.Request{Service: e.Service, Action: "stop"})
+		action := "stop"
+		if e.ExtendsDisk {
+			action = "disable"
+		}
+		a, err := daemons.Request(ctx, api.Request{Service: e.Service, Action: action})
 		if err == nil && a.Code != api.ResultOK {
 			err = errors.New(cmp.Or(a.Reason, a.Text))
 		}
@@ -94,6 +101,9 @@ func isDown(s *api.Service) bool {
 // Verify implements configapply.Safeguards. It gives up after v.Limit, or after the longer healthLimit if it has had
 // to wait for the health of a service.
 func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verification) configapply.Verdict {
+	if err := thawAfterCopies(ctx, env, v); err != nil {
+		return configapply.Verdict{Unknown: err}
+	}
 	began, healthLimit := env.Clock.Now(), v.Limit
 	for _, e := range v.Services {
 		healthLimit = max(healthLimit, v.Limit+e.Grace+minHealthyTime)
@@ -146,7 +156,8 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 func sendRequests(ctx context.Context, daemons api.Client, w *watch, requests []api.Request) {
 	for _, r := range requests {
 		a, err := daemons.WithLimit(requestLimit).Request(ctx, r)
-		if err == nil && a.Code == api.ResultAgain { // The owner lacks the configuration so far, so ask again.
+		// The owner lacks the configuration so far, or the nodes are still probing after a thaw, so ask again.
+		if err == nil && (a.Code == api.ResultAgain || a.Code == api.ResultFrozen) {
 			delete(w.asked, r.Service)
 		}
 	}
@@ -204,7 +215,7 @@ func (w *watch) assess(now time.Time, st *api.Status) (found assessment) {
 			return assessment{verdict: configapply.Verdict{
 				Down: short(s.Name), Held: true, Reason: "it was frozen, or maintenance mode was turned on",
 			}}
-		case e.Disabled || leftAlone(st, s):
+		case e.Disabled || leftAlone(st, s) && !disabledByChange(e, st, s):
 			continue
 		case e.New && w.Restore: // A rollback removes the service, so only wait until the cluster is done with it.
 			if s.Busy() != "" {
@@ -234,6 +245,9 @@ func (w *watch) assessExpected(
 		e, s := expected[i], subjects[i].Service
 		down := v.State == verify.Idle || v.State == verify.Down
 		action := w.remedy(s)
+		if disabledByChange(e, st, s) {
+			action = "enable"
+		}
 		mayStayDown := e.MayWait || working
 		canRequestStart := action != "" && !w.asked[s.Name]
 		failedAsNew := down && e.New && s.Reason != ""
@@ -332,6 +346,36 @@ func serviceFor(st *api.Status, name string) *api.Service {
 func leftAlone(st *api.Status, s *api.Service) bool {
 	byHand := s.State == api.ServiceDisabled && s.Reason == "" && !s.Failures.Disabled
 	return byHand || inMaintenance(st, s) || st.Unneeded(s)
+}
+
+// disabledByChange reports whether Stop has disabled a service, which nothing else keeps from starting.
+func disabledByChange(e configapply.Expectation, st *api.Status, s *api.Service) bool {
+	disabled := s.State == api.ServiceDisabled && s.Reason == "" && !s.StopFailed()
+	return e.ExtendsDisk && disabled && !inMaintenance(st, s)
+}
+
+// thawAfterCopies thaws the services that the lost leader of a change has left frozen for a copy.
+func thawAfterCopies(ctx context.Context, env platform.Env, v configapply.Verification) error {
+	for _, e := range v.Services {
+		if !e.ExtendsDisk || !v.Restore {
+			continue
+		}
+		st, err := api.NewClient(env.FS).Status(ctx)
+		if err != nil {
+			return err
+		}
+		if s := st.Service(e.Service); s == nil || s.Flags&api.FlagFrozen == 0 || !appdata.IsAtRest(s) {
+			continue
+		}
+		conf, err := localnode.RunningConfig(env)
+		if err == nil {
+			err = appdata.Thaw(ctx, env, conf, e.Service)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // inMaintenance reports whether the cluster neither checks a service nor gives it a new configuration.

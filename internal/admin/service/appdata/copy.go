@@ -11,9 +11,11 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path"
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/services/agents/storage"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -48,6 +50,10 @@ type CopyRequest struct {
 	Discard string `json:"discard,omitempty"`
 	// SetAside moves the files of the disk into a folder there.
 	SetAside bool `json:"set_aside,omitempty"`
+	// OnlySplit copies nothing. It moves the files at the root of the disk into the directory Mount.First.
+	OnlySplit bool `json:"only_split,omitempty"`
+	// Hold is set if the disk belongs to a service of the running configuration.
+	Hold *Hold `json:"hold,omitempty"`
 }
 
 // copier is one call of Copy.
@@ -62,6 +68,47 @@ type copier struct {
 
 // Copy is the handler of the operation Copy. It returns lines that say what it has done.
 func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
+	var notes []string
+	err := n.whileHeld(ctx, in.Hold, func(ctx context.Context) (err error) {
+		if in.OnlySplit {
+			return in.Visit(ctx, n.Env, machine(), storage.Write, in.split)
+		}
+		notes, err = n.copyToDisk(ctx, in)
+		return err
+	})
+	return notes, err
+}
+
+// split makes room for further directories on a disk that has the files of Mount.First at its root.
+func (m Mount) split(root string) error {
+	disk := storage.DiskRoot(root)
+	if err := disk.Recover(); err != nil {
+		return err
+	}
+	if split, err := disk.IsSplit(); split || err != nil {
+		return err
+	}
+	return disk.Split(m.First)
+}
+
+// visit calls a step of the copy with the folder on the disk that gets the files.
+func (c *copier) visit(ctx context.Context, step func(context.Context, string) error) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return c.Visit(ctx, c.Env, machine(), storage.Write, func(root string) error {
+		dir, _, err := locate(c.Mount, root)
+		if err == nil && dir != root {
+			err = storage.DiskRoot(root).Provide(c.subdir(), c.original.Dir)
+		}
+		if err != nil {
+			return err
+		}
+		return step(ctx, dir)
+	})
+}
+
+func (n Node) copyToDisk(ctx context.Context, in CopyRequest) ([]string, error) {
 	c, err := n.newCopier(ctx, in)
 	if err != nil {
 		return nil, err
@@ -73,9 +120,7 @@ func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
 	// Visit mounts the disk for one step and unmounts it again, so that the verification reads the disk and not the
 	// cache.
 	for _, step := range steps {
-		const writable = true
-		err := in.Visit(ctx, n.Env, machine(), writable, func(root string) error { return step(ctx, root) })
-		if err != nil {
+		if err := c.visit(ctx, step); err != nil {
 			return c.notes, err
 		}
 	}
@@ -87,14 +132,17 @@ func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
 	return c.notes, nil
 }
 
+// ignoredXattrs returns the extended attributes that a copy to or from the mount need not keep.
+func (m Mount) ignoredXattrs() []string {
+	if m.Type == "netfs" || strings.Contains(m.Params["options"], "context=") {
+		return append(filetree.OwnXattrs(), "security.selinux") // All files of such a mount have the same label.
+	}
+	return filetree.OwnXattrs()
+}
+
 func (n Node) newCopier(ctx context.Context, in CopyRequest) (c *copier, err error) {
 	c = &copier{Node: n, CopyRequest: in, original: treeAt(n.Env.FS.Path(in.Dir))}
-	// XFS also shows root its ACLs under these names. The other two attributes belong to the old file system.
-	ignored := []string{"trusted.SGI_ACL_FILE", "trusted.SGI_ACL_DEFAULT", "security.evm", "btrfs.compression"}
-	if in.Type == "netfs" || strings.Contains(in.Params["options"], "context=") {
-		ignored = append(ignored, "security.selinux") // All files of such a mount have the same label.
-	}
-	c.original.IgnoreXattrs = ignored
+	c.original.IgnoreXattrs = in.ignoredXattrs()
 	if err := c.checkStopped(ctx); err != nil {
 		return nil, err
 	}
@@ -185,32 +233,37 @@ func (c *copier) stage(ctx context.Context, root string) error {
 	}
 	rpc.Progress(ctx, fmt.Sprintf("copying %s to %s (%s); interrupting this cancels the change",
 		c.Dir, c.Source(), size(c.content.Bytes)))
-	stopProgress := c.reportProgress(ctx, root)
-	defer stopProgress()
-	complaint := platform.Head{Limit: maxComplaint}
-	result, err := c.Env.Runner.Run(ctx, platform.Cmd{
-		Path: "cp", Args: []string{"cp", "-a", "--", c.original.Dir + "/.", stagingName},
-		Dir: root, Stderr: &complaint,
-	})
-	if err == nil && !result.OK() {
-		first, _, _ := strings.Cut(complaint.String(), "\n")
-		err = cmp.Or(ctx.Err(), errors.New(cmp.Or(first, "cp was killed")))
-	}
-	if err != nil {
+	if err := c.copyTree(ctx, c.original.Dir, root+"/"+stagingName, c.content.Bytes); err != nil {
 		_ = os.RemoveAll(root + "/" + stagingName) // The next copy tries again.
 		return err
 	}
 	return treeAt(root).Sync()
 }
 
-// reportProgress says how far the disk has filled, until stop is called.
-func (c *copier) reportProgress(ctx context.Context, root string) (stop func()) {
+// copyTree copies a folder with all its attributes. bytes is its size, for the reports of progress.
+func (n Node) copyTree(ctx context.Context, from, to string, bytes uint64) error {
+	stopProgress := n.reportProgress(ctx, path.Dir(to), bytes)
+	defer stopProgress()
+	complaint := platform.Head{Limit: maxComplaint}
+	result, err := n.Env.Runner.Run(ctx, platform.Cmd{
+		Path: "cp", Args: []string{"cp", "-a", "--", from + "/.", path.Base(to)},
+		Dir: path.Dir(to), Stderr: &complaint,
+	})
+	if err == nil && !result.OK() {
+		first, _, _ := strings.Cut(complaint.String(), "\n")
+		err = cmp.Or(ctx.Err(), errors.New(cmp.Or(first, "cp was killed")))
+	}
+	return err
+}
+
+// reportProgress says how far the file system of a folder has filled, until stop is called.
+func (n Node) reportProgress(ctx context.Context, dir string, bytes uint64) (stop func()) {
 	ctx, stop = context.WithCancel(ctx)
-	_, before, _ := treeAt(root).Space() // A failure only spoils the figure.
+	_, before, _ := treeAt(dir).Space() // A failure only spoils the figure.
 	go func() {
-		for c.Env.Clock.Sleep(ctx, progressPause) == nil {
-			_, free, _ := treeAt(root).Space()
-			rpc.Progress(ctx, fmt.Sprintf("copied %s of %s", size(before-min(free, before)), size(c.content.Bytes)))
+		for n.Env.Clock.Sleep(ctx, progressPause) == nil {
+			_, free, _ := treeAt(dir).Space()
+			rpc.Progress(ctx, fmt.Sprintf("copied %s of %s", size(before-min(free, before)), size(bytes)))
 		}
 	}()
 	return stop

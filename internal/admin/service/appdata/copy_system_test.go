@@ -58,7 +58,7 @@ func TestCopy_KeepsAttributes(t *testing.T) {
 			if _, err := n.Copy(t.Context(), CopyRequest{Mount: m}); err != nil {
 				t.Fatal(err)
 			}
-			err := m.Visit(t.Context(), n.Env, machine(), true, func(root string) error {
+			err := m.Visit(t.Context(), n.Env, machine(), storage.Write, func(root string) error {
 				const list = `find . -printf '%p %y %m %U %G\n' | sort`
 				if got, want := shell(t, root, list), shell(t, m.Dir, list); got != want {
 					t.Errorf("got\n%s\nwant\n%s", got, want)

@@ -59,15 +59,24 @@ type planner struct {
 	// source is the node whose files count. unsure says why that is only a guess, and is nil if it is certain.
 	source Report
 	unsure error
+	// disks has what examineDisk has found, by Mount.Dir.
+	disks map[string]Disk
 }
 
 // decide returns the plan for a service. It calls inspect only for a disk that no node can be using.
 func (f facts) decide(inspect inspector) plan {
-	p := planner{facts: f, inspect: inspect}
+	p := planner{facts: f, inspect: inspect, disks: map[string]Disk{}}
 	p.source, p.unsure = f.chooseSource()
+	if err := f.checkSynonyms(); err != nil {
+		return plan{problems: []string{err.Error()}}
+	}
 	for _, m := range f.Mounts {
 		p.warnOfLink(m)
-		if err := p.decideMount(m); err != nil {
+		err := p.decideLayout(m)
+		if err == nil {
+			err = p.decideMount(m)
+		}
+		if err != nil && !slices.Contains(p.problems, err.Error()) { // Directories of one disk may have the same.
 			p.problems = append(p.problems, err.Error())
 		}
 	}
@@ -212,25 +221,45 @@ func (f facts) obstacle(m Mount, node string) error {
 		return r.Folders[m.Dir].DiskInUse || activeElsewhere
 	})
 	switch {
-	case m.Managed:
+	case m.Managed && !m.Extends:
 		return errors.New("the cluster already manages it; to copy files to it, remove its service and add that again")
 	case m.Type == "clusterfs", m.Params["fstype"] == "tmpfs":
 		return errors.New("that is not supported for this type of file system")
 	case len(users) > 0:
 		return fmt.Errorf("it is in use on %s", names(users))
-	case f.absent != nil && !f.named():
+	}
+	return f.unseen(m, node)
+}
+
+// unseen returns why a node that has not answered speaks against a copy, or nil.
+func (f facts) unseen(m Mount, node string) error {
+	// The cluster has kept an absent node away from a disk that it manages, and without a copy no files count.
+	harmless := m.Extends && f.choice.From == confchange.FromDisk
+	if f.absent != nil && !f.named() && !harmless {
 		return fmt.Errorf("%s is offline, and may have it mounted or have newer files; "+
 			"if you know that it does not, add --data-from %s", phrase.Names(f.absent), node)
 	}
 	return f.doubt
 }
 
-// examineDisk has the source look into a disk, unless some node may be using that.
-func (p *planner) examineDisk(m Mount) (Disk, error) {
-	if err := p.obstacle(m, p.source.Node); err != nil {
-		return Disk{}, err
+// examineDisk has the source look into a disk, unless some node may be using that. If the service itself has the disk
+// mounted, its node does.
+func (p *planner) examineDisk(m Mount) (disk Disk, err error) {
+	if disk, known := p.disks[m.Dir]; known {
+		return disk, nil
 	}
-	return p.inspect(p.source.Node, m)
+	node := p.source.Node
+	err = p.obstacle(m, node)
+	if users := p.where(func(r Report) bool { return r.Folders[m.Dir].DiskInUse }); m.Extends && len(users) == 1 {
+		node, m.Live, err = users[0].Node, true, p.unseen(m, node)
+	}
+	if err == nil {
+		disk, err = p.inspect(node, m)
+	}
+	if err == nil {
+		p.disks[m.Dir] = disk
+	}
+	return disk, err
 }
 
 func (p *planner) warnf(format string, args ...any) {
@@ -356,6 +385,7 @@ func (p *planner) addCopy(r CopyRequest, room uint64) error {
 	cannotAsk := p.choice.Consent == confchange.CannotAsk && !p.named()
 	// Only the application is stopped for the copy. If it is not running, a writer is some other process, and goes on.
 	unstoppable := p.isNew && !p.source.Running
+	room -= min(room, p.reserved(r.Mount))
 	switch {
 	case p.unsure != nil:
 		return fmt.Errorf("cannot tell which node has the real data in %s: %w; name it with --data-from NODE",

@@ -4,5 +4,6 @@
 // decide.go has the decisions, and touches nothing. A Handover asks the nodes for the facts and gives them their
 // orders, on the node that leads the change. Node is the other side, in ricci's worker.
 //
-// The files on a node are only ever read. On a shared disk, nothing is deleted but our own copies.
+// A Departure is the way back, from the shared disks to one node. In both directions, the originals are only read, and
+// nothing is deleted but our own copies.
 package appdata

@@ -54,6 +54,8 @@ func peersOf(env platform.Env, conf *config.Config) peer.Client {
 	n := Node{Env: env}
 	return peer.Client{Env: env, Conf: conf, Local: rpc.Table{
 		Survey.Handle(n.Survey), Inspect.Handle(n.Inspect), Copy.Handle(n.Copy), Record.Handle(n.Record),
+		Idle.Handle(n.Idle), CheckHeir.Handle(n.CheckHeir), Fetch.Handle(n.Fetch), Install.Handle(n.Install),
+		DropCopies.Handle(n.DropCopies), SwitchUnits.Handle(n.SwitchUnits),
 	}}
 }
 
@@ -88,11 +90,7 @@ func Plan(ctx context.Context, env platform.Env, c configapply.Candidate) *Hando
 func (h *Handover) survey(ctx context.Context, s service) (f facts, err error) {
 	f = facts{service: s, choice: h.choice}
 	f.local, f.doubt = localnode.LocalName(ctx, h.peers.Env, h.peers.Conf)
-	var nodes []string
-	for _, n := range h.peers.Conf.Nodes {
-		nodes = append(nodes, n.Name)
-	}
-	for _, r := range peer.CallMembers(ctx, h.peers, nodes, Survey, s.SurveyRequest) {
+	for _, r := range peer.CallMembers(ctx, h.peers, h.allNodes(), Survey, s.SurveyRequest) {
 		switch {
 		case r.Err == nil:
 			r.Out.Node = r.Node
@@ -113,13 +111,25 @@ func (h *Handover) survey(ctx context.Context, s service) (f facts, err error) {
 	return f, err
 }
 
-// checkFenced fails while a lost node may still be writing.
-func (h *Handover) checkFenced(ctx context.Context) error {
+func (h *Handover) allNodes() (names []string) {
+	for _, n := range h.peers.Conf.Nodes {
+		names = append(names, n.Name)
+	}
+	return names
+}
+
+// checkFenced fails while a lost node may still be writing. fenced may not have noticed yet that those in absent are
+// gone.
+func (h *Handover) checkFenced(ctx context.Context, absent ...cluster.NodeID) error {
 	domain, err := api.NewClient(h.peers.Env.FS).FenceDomain(ctx)
-	if err == nil && len(domain.Victims) > 0 {
+	if err != nil {
+		return err
+	}
+	unnoticed := func(id cluster.NodeID) bool { return slices.Contains(domain.Members, id) }
+	if len(domain.Victims) > 0 || slices.ContainsFunc(absent, unnoticed) {
 		return errors.New("a lost node has not been fenced yet")
 	}
-	return err
+	return nil
 }
 
 // Offers describes the copies that need the user's consent.
@@ -138,17 +148,38 @@ func (h *Handover) Copies() bool {
 // Copy makes and verifies the copies, and says what it has done. The applications must be stopped.
 func (h *Handover) Copy(ctx context.Context, progress func(string)) (notes []string, err error) {
 	for _, s := range h.services {
-		for _, r := range s.copies {
-			var done []string
-			err := h.checkFree(ctx, s, r.Mount)
-			if err == nil {
-				done, err = Copy.Run(ctx, h.peers.Node(s.node), r, rpc.Dialog{Progress: progress})
-			}
-			notes = append(notes, done...)
-			if err != nil {
-				return notes, fmt.Errorf("copy %s on %s to %s: %w; the original files are unchanged, "+
-					"and you can repeat the command", r.Dir, s.node, r.Source(), err)
-			}
+		done, err := h.copyService(ctx, s, progress)
+		notes = append(notes, done...)
+		if err != nil {
+			return notes, err
+		}
+	}
+	return notes, nil
+}
+
+func (h *Handover) copyService(
+	ctx context.Context, s plannedService, progress func(string),
+) (notes []string, err error) {
+	var hold *Hold
+	if slices.ContainsFunc(s.copies, func(r CopyRequest) bool { return r.Extends }) {
+		hold = &Hold{Service: s.id, Frozen: true, Leader: s.local}
+		lasting := context.WithoutCancel(ctx)
+		if err := request(lasting, h.peers.Env, s.id, "freeze"); err != nil {
+			return nil, fmt.Errorf("keep %s stopped during the copy: %w", s.name, err)
+		}
+		defer func() { err = errors.Join(err, Thaw(lasting, h.peers.Env, h.peers.Conf, s.id)) }()
+	}
+	for _, r := range s.copies {
+		var done []string
+		r.Hold = hold
+		err := h.checkFree(ctx, s, r.Mount)
+		if err == nil {
+			done, err = Copy.Run(ctx, h.peers.Node(s.node), r, rpc.Dialog{Progress: progress})
+		}
+		notes = append(notes, done...)
+		if err != nil {
+			return notes, fmt.Errorf("copy %s on %s to %s: %w; the original files are unchanged, "+
+				"and you can repeat the command", r.Dir, s.node, r.Source(), err)
 		}
 	}
 	return notes, nil
@@ -199,6 +230,9 @@ func (h *Handover) End(ctx context.Context, o confchange.Outcome) (warnings []st
 // abandon follows a rollback. It records the copies as the failed service has left them.
 func (h *Handover) abandon(ctx context.Context, s plannedService) (warnings []string) {
 	for _, r := range s.copies {
+		if r.OnlySplit {
+			continue
+		}
 		warnings = append(warnings, fmt.Sprintf("%s has its original files again; anything that clients have written "+
 			"since the copy is only on %s; to keep using that, repeat the command with --data-from disk",
 			r.Dir, r.Source()))

@@ -8,7 +8,6 @@
 package appdata
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -61,6 +60,8 @@ type SurveyRequest struct {
 	Units []string `json:"units,omitempty"`
 	// Mounts are those that the change adds.
 	Mounts []Mount `json:"mounts,omitempty"`
+	// Disks has a mount for each name of a device that the service uses.
+	Disks []Mount `json:"disks,omitempty"`
 	// Shared are all mount points of the new configuration.
 	Shared []string `json:"shared,omitempty"`
 	// OnlyDisks asks only whether the disks are in use.
@@ -77,6 +78,8 @@ type Report struct {
 	LocalState []string `json:"local_state,omitempty"`
 	// Listeners are the addresses on which it accepts TCP connections, such as "127.0.0.1:3306".
 	Listeners []string `json:"listeners,omitempty"`
+	// Synonyms are two names in SurveyRequest.Disks that lead to the same device, or nil.
+	Synonyms []string `json:"synonyms,omitempty"`
 }
 
 // Folder is a future mount point on one node.
@@ -111,6 +114,10 @@ type Disk struct {
 	filetree.Summary
 	// Room is how many bytes a copy can have at most.
 	Room uint64 `json:"room"`
+	// Split says that the disk has several directories. The Summary is then that of the one that was asked for.
+	Split bool `json:"split,omitempty"`
+	// FilesAtRoot says that such a directory was asked for, but the disk has the files of a single one.
+	FilesAtRoot bool `json:"files_at_root,omitempty"`
 }
 
 // RecordRequest is the input of Record.
@@ -156,12 +163,13 @@ func (n Node) survey(ctx context.Context, in SurveyRequest, r *Report) error {
 	for _, at := range n.listeners(pids) {
 		r.Listeners = append(r.Listeners, netip.AddrPortFrom(at.Addr().Unmap(), at.Port()).String())
 	}
+	r.Synonyms = n.synonyms(ctx, in.Disks)
 	for _, m := range in.Mounts {
 		var f Folder
 		if m.Replaces == "" && !in.OnlyDisks { // Otherwise the cluster mounts a disk there, or nobody has asked.
 			f, err = n.examineFolder(ctx, m.Dir)
 		}
-		if err == nil && !m.Managed { // The cluster itself may be using a device that it already manages.
+		if err == nil && (!m.Managed || m.Extends) { // Otherwise the cluster's use of the device does not matter.
 			f.DiskInUse, err = m.InUse(ctx, n.Env, machine())
 		}
 		if err != nil {
@@ -175,6 +183,25 @@ func (n Node) survey(ctx context.Context, in SurveyRequest, r *Report) error {
 			f.GroupActive = f.GroupActive || active
 		}
 		r.Folders[m.Dir] = f
+	}
+	return nil
+}
+
+// synonyms returns two names of the same device, or nil. A device that this node cannot see now is left out.
+func (n Node) synonyms(ctx context.Context, disks []Mount) []string {
+	if len(disks) < 2 {
+		return nil
+	}
+	names := map[string]string{}
+	for _, m := range disks {
+		device, err := m.Device(ctx, n.Env)
+		if err != nil {
+			continue
+		}
+		if first, seen := names[device]; seen {
+			return []string{first, m.Source()}
+		}
+		names[device] = m.Source()
 	}
 	return nil
 }
@@ -212,18 +239,60 @@ func (n Node) examineFolder(ctx context.Context, dir string) (f Folder, err erro
 
 // Inspect is the handler of the operation Inspect.
 func (n Node) Inspect(ctx context.Context, m Mount) (d Disk, err error) {
-	const writable = false
-	err = m.Visit(ctx, n.Env, machine(), writable, func(root string) (err error) {
-		size, free, spaceErr := treeAt(root).Space()
-		d.Summary, err = treeAt(root).Summarize(ctx)
-		d.Room = free
-		// An interrupted copy may have left its staging folder. The next copy deletes that first, so it may have up
-		// to the whole disk.
-		if _, err := os.Lstat(root + "/" + stagingName); err == nil {
-			d.Room = size
-		}
-		return cmp.Or(err, spaceErr)
-	})
+	describe := func(root string) (err error) {
+		d, err = describeDisk(ctx, m, root)
+		return err
+	}
+	_, mounted := n.resolve(m.Dir)
+	switch {
+	case m.Live && mounted && !m.Extends:
+		d.Summary, err = treeAt(n.Env.FS.Path(m.Dir)).Summarize(ctx)
+	case m.Live:
+		err = m.VisitMounted(ctx, n.Env, describe)
+	default:
+		err = m.Visit(ctx, n.Env, machine(), storage.Peek, describe)
+	}
+	return d, err
+}
+
+// locate returns where the files of a mount are, or would be, on the disk with a root.
+func locate(m Mount, root string) (dir string, split bool, err error) {
+	disk := storage.DiskRoot(root)
+	if m.Type == "fs" {
+		split, err = disk.IsSplit()
+	}
+	if split && disk.Interrupted() {
+		err = errors.New("a change of its directories was interrupted; the next start of its service repairs that")
+	}
+	if split || m.hasSubdir() {
+		return disk.Dir(m.subdir()), split, err
+	}
+	return root, split, err
+}
+
+func describeDisk(ctx context.Context, m Mount, root string) (d Disk, err error) {
+	dir, split, err := locate(m, root)
+	if err != nil {
+		return d, err
+	}
+	size, free, err := treeAt(root).Space()
+	if err != nil {
+		return d, err
+	}
+	d.Room, d.Split = free, split
+	if dir != root && !split {
+		d.FilesAtRoot, err = storage.DiskRoot(root).HasFilesAtRoot()
+		return d, err
+	}
+	// An interrupted copy may have left its staging folder. The next copy deletes that first, so it may have up to the
+	// whole disk.
+	if _, err := os.Lstat(dir + "/" + stagingName); err == nil {
+		d.Room = size
+	}
+	d.Summary, err = treeAt(dir).Summarize(ctx)
+	if errors.Is(err, fs.ErrNotExist) { // The disk does not have that directory yet.
+		return d, nil
+	}
 	return d, err
 }
 

@@ -6,10 +6,12 @@
 package appdata
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/config/resource"
@@ -25,6 +27,20 @@ type Mount struct {
 	Replaces string `json:"replaces,omitempty"`
 	// Managed says that the running configuration has the device, so that the cluster may mount it at any time.
 	Managed bool `json:"managed,omitempty"`
+	// Extends says that it is a further directory on a disk that its own service has in the running configuration.
+	Extends bool `json:"extends,omitempty"`
+	// First is the directory that gets the files at the root of that disk, if they are known to belong to one.
+	First string `json:"first,omitempty"`
+	// Live says that the node which is asked has the disk mounted.
+	Live bool `json:"live,omitempty"`
+}
+
+// hasSubdir reports whether the configuration gives the mount a directory of its own on the disk.
+func (m Mount) hasSubdir() bool { return m.Params[resource.AttrSubdir] != "" }
+
+// subdir returns the directory that the mount has if its disk is split.
+func (m Mount) subdir() string {
+	return cmp.Or(m.Params[resource.AttrSubdir], resource.DefaultSubdir(m.Dir))
 }
 
 // service is a service of the new configuration.
@@ -66,6 +82,18 @@ func mountsOf(services ...*resource.Node) (all []Mount) {
 	return all
 }
 
+// distinctDisks returns one mount for each name of a device in a service. Subvolumes may share a device, and are left
+// out.
+func distinctDisks(top *resource.Node) (disks []Mount) {
+	for _, m := range mountsOf(top) {
+		seen := slices.ContainsFunc(disks, func(k Mount) bool { return k.Source() == m.Source() })
+		if m.Type == "fs" && !seen && !strings.Contains(m.Params["options"], "subvol") {
+			disks = append(disks, m)
+		}
+	}
+	return disks
+}
+
 // describeService returns a service without its Mounts. claims are those of the whole set: each names systemd
 // units that only the cluster may start, and the services that they belong to.
 func describeService(set *resource.Set, claims []rivals.Claim, top *resource.Node) service {
@@ -95,6 +123,7 @@ func handedOver(old, next *config.Config) (all []service, warnings []string) {
 	claims := rivals.Claims(after, allNodes)
 	for _, top := range after.Tree {
 		was, mounts := before.ByID(top.ID()), newMounts(top, known)
+		markExtensions(mounts, was)
 		known = append(known, mounts...) // Services can share a mount.
 		if was != nil {
 			warnings = append(warnings, droppedMounts(was, remaining)...)
@@ -104,6 +133,9 @@ func handedOver(old, next *config.Config) (all []service, warnings []string) {
 		}
 		s := describeService(after, claims, top)
 		s.isNew, s.Mounts = was == nil, mounts
+		if mounts != nil {
+			s.Disks = distinctDisks(top)
+		}
 		for _, n := range next.Nodes {
 			if after.Allows(top, n.Name) {
 				s.nodes = append(s.nodes, n.Name)
@@ -122,7 +154,8 @@ func handedOver(old, next *config.Config) (all []service, warnings []string) {
 func newMounts(top *resource.Node, known []Mount) (added []Mount) {
 	for _, m := range mountsOf(top) {
 		sameSource := func(k Mount) bool { return k.Source() == m.Source() }
-		if slices.ContainsFunc(known, func(k Mount) bool { return k.Dir == m.Dir && sameSource(k) }) {
+		same := func(k Mount) bool { return k.Dir == m.Dir && sameSource(k) && k.subdir() == m.subdir() }
+		if slices.ContainsFunc(known, same) {
 			continue
 		}
 		if i := slices.IndexFunc(known, func(k Mount) bool { return k.Dir == m.Dir }); i >= 0 {
@@ -132,6 +165,31 @@ func newMounts(top *resource.Node, known []Mount) (added []Mount) {
 		added = append(added, m)
 	}
 	return added
+}
+
+// markExtensions sets Extends and First in the new mounts of a service. was is that service before, or nil.
+func markExtensions(added []Mount, was *resource.Node) {
+	if was == nil {
+		return
+	}
+	for _, old := range mountsOf(was) {
+		for i, m := range added {
+			if !m.hasSubdir() || m.Source() != old.Source() {
+				continue
+			}
+			added[i].Extends = true
+			if !old.hasSubdir() {
+				added[i].First = old.subdir()
+			}
+		}
+	}
+}
+
+// ExtendsDisk reports whether a change gives a service a further directory on a disk that it has.
+func ExtendsDisk(was, now *resource.Node) bool {
+	added := newMounts(now, mountsOf(was))
+	markExtensions(added, was)
+	return slices.ContainsFunc(added, func(m Mount) bool { return m.Extends })
 }
 
 // droppedMounts warns of each mount point that a service had, and that is not among the remaining ones.

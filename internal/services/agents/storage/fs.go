@@ -29,6 +29,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/nfs"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -179,6 +180,9 @@ func (m mounter) validate(c *agents.Call) error {
 		}
 		return nil
 	}
+	if err := validateSubdir(c); err != nil {
+		return err
+	}
 	d := c.Param("device")
 	if _, _, link := splitTag(d); link != "" || path.IsAbs(d) { // Only a tag such as LABEL= or UUID= has a link.
 		return nil
@@ -267,7 +271,7 @@ func (m mounter) mount(ctx context.Context, c *agents.Call) error {
 	// If an earlier start has made this mount, the name of the device is not looked up again.
 	if x := agents.MountAt(mounts, place); x != nil && m.recordedDevice(c, mounts, x) != "" {
 		c.Debugf("%s already mounted on %s", x.Source, place)
-		return m.checkWritable(c, x)
+		return m.checkMount(c, x)
 	}
 	var found []disk
 	err = c.Await(ctx, deviceWait, func() (err error) {
@@ -290,18 +294,22 @@ func (m mounter) mountDevice(ctx context.Context, c *agents.Call, device, place 
 	point := path.Clean(c.Param("mountpoint"))
 	// This comes before any access to the folder, which would hang if a dead file system is mounted there.
 	state, err := m.findMount(c, device)
+	if err != nil {
+		return err
+	}
+	besideSibling, err := m.startsBesideSibling(c, device, place)
 	switch {
 	case err != nil:
 		return err
 	case state.here != nil:
 		c.Debugf("%s already mounted on %s", device, point)
 		m.recordMount(c, device, place)
-		return m.checkWritable(c, state.here)
+		return m.checkMount(c, state.here)
 	case state.elsewhere == "/" && m.kind == "fs":
 		return agents.Fail(agents.BadArguments,
 			"%s: device %s holds the root file system of this node; a service needs one of its own",
 			c.Instance(), device)
-	case state.elsewhere != "" && m.kind == "fs":
+	case state.elsewhere != "" && m.kind == "fs" && !besideSibling:
 		// The service needs its files at the configured mount point. And even if this start fails, no other node may
 		// mount the device until this node has released it.
 		c.Warnf("Device %s is mounted on %s; stopping %s will unmount it there too", device, state.elsewhere,
@@ -325,7 +333,7 @@ func (m mounter) mountDevice(ctx context.Context, c *agents.Call, device, place 
 		}
 	}
 	m.recordMount(c, device, place)
-	if err := m.runMount(ctx, c, device, point, c.Param("options")); err != nil {
+	if err := m.mountOn(ctx, c, device, point); err != nil {
 		return err
 	}
 	m.correctRecord(c, device)
@@ -350,7 +358,7 @@ func (m mounter) checkMounted(c *agents.Call, device string) error {
 			"%s: mount reported success, but %s is not mounted on %s; check its options",
 			c.Instance(), device, point)
 	}
-	return m.checkWritable(c, here)
+	return m.checkMount(c, here)
 }
 
 // makeMountPoint makes sure that the mount point is a directory.
@@ -515,11 +523,16 @@ func (m mounter) stop(ctx context.Context, c *agents.Call) error {
 			return err
 		}
 	}
-	c.Infof("%s is not mounted", m.source(c))
+	what := m.source(c)
+	if c.Param(resource.AttrSubdir) != "" {
+		what = c.Param("mountpoint")
+	}
+	c.Infof("%s is not mounted", what)
 	return nil
 }
 
-// release unmounts a device, and proves that the kernel has let go of it.
+// release unmounts a device, and proves that the kernel has let go of it. A directory of a split disk leaves that
+// proof to the siblings that are still mounted.
 func (m mounter) release(ctx context.Context, c *agents.Call, n mountRecord) error {
 	mounts, err := agents.Mounts(c)
 	if err != nil {
@@ -527,11 +540,14 @@ func (m mounter) release(ctx context.Context, c *agents.Call, n mountRecord) err
 	}
 	// Only fs uses its device exclusively. For the other types, further mounts of the device do not belong to this
 	// resource. Neither do those of a device that holds the root file system.
-	all := m.kind == "fs" && !m.mountedOn(c, mounts, n.device, "/")
+	last := !m.hasSibling(c, mounts, n)
+	all := m.kind == "fs" && last && !m.mountedOn(c, mounts, n.device, "/")
 	if err := m.unmountAll(ctx, c, m.newUserFinder(c, n.device, n.point, all), n.point); err != nil {
 		return err
 	}
-	err = m.ensureUnused(ctx, c, n.device, n.point)
+	if last {
+		err = m.ensureUnused(ctx, c, n.device, n.point)
+	}
 	if platform.Unknown(err) {
 		return err
 	}
@@ -539,7 +555,7 @@ func (m mounter) release(ctx context.Context, c *agents.Call, n mountRecord) err
 		c.Errorf("%v", err)
 		return m.failStop(ctx, c)
 	}
-	if err := c.Env.FS.Remove(mountRecordFile(n.device)); !agents.IsMissing(err) {
+	if err := c.Env.FS.Remove(n.file()); !agents.IsMissing(err) {
 		c.Warn(err)
 	}
 	return nil
@@ -854,7 +870,7 @@ func (m mounter) status(ctx context.Context, c *agents.Call) error {
 	if err != nil {
 		return err
 	}
-	if err := m.checkWritable(c, here); err != nil {
+	if err := m.checkMount(c, here); err != nil {
 		return err
 	}
 	if c.Bool("quick_status") {
@@ -993,6 +1009,8 @@ func (m mounter) parallel(c *agents.Call) bool {
 		return false // these act on the node's NFS server
 	case c.Param("fstype") == "btrfs", strings.Contains(options, "subvol"):
 		return false // subvolumes share a device
+	case c.Param(resource.AttrSubdir) != "":
+		return false // so do the directories of a split disk
 	case strings.Contains(options, "/"), strings.Contains(options, "bind"):
 		return false // may name a file on another file system
 	}

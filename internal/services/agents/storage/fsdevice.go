@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/platform"
 )
@@ -291,16 +292,30 @@ type mountRecord struct {
 	device string // the path of what was mounted
 	point  string // where it was mounted
 	source string // its name in the configuration
+	subdir string // the directory of it that the configuration names, or ""
+
+	instance string // the resource
+	identity string // the diskIdentity at the time
 }
 
-func mountRecordFile(device string) string { return mountRecordFolder + url.PathEscape(device) }
+// file returns the path of the record. Each directory of a disk has its own. PathEscape leaves no comma in a name.
+func (n mountRecord) file() string {
+	return strings.TrimSuffix(mountRecordFolder+url.PathEscape(n.device)+","+url.PathEscape(n.subdir), ",")
+}
+
+func (m mounter) newRecord(c *agents.Call, device, point string) mountRecord {
+	return mountRecord{
+		device: device, point: point, source: m.source(c), subdir: c.Param(resource.AttrSubdir),
+		instance: c.Instance(),
+	}
+}
 
 // recordMount writes the record for a device. Its four lines are the resource, the mount point, the configured name
 // and the diskIdentity.
 func (m mounter) recordMount(c *agents.Call, device, point string) mountRecord {
-	n := mountRecord{device, point, m.source(c)}
-	text := strings.Join([]string{c.Instance(), n.point, n.source, diskIdentity(c, device), ""}, "\n")
-	if err := c.WriteText(mountRecordFile(device), text, 0o644); err != nil {
+	n := m.newRecord(c, device, point)
+	text := strings.Join([]string{n.instance, n.point, n.source, diskIdentity(c, device), ""}, "\n")
+	if err := c.WriteText(n.file(), text, 0o644); err != nil {
 		c.Warnf("record that %s is mounted: %v", device, err)
 	}
 	return n
@@ -315,28 +330,38 @@ func diskIdentity(c *agents.Call, device string) string {
 		c.ReadText(dir+"/device/wwid")))
 }
 
+// allMountRecords lists what any resource has mounted.
+func allMountRecords(c *agents.Call) (out []mountRecord) {
+	for _, file := range c.ListFolder(mountRecordFolder) {
+		first, second, _ := strings.Cut(file, ",")
+		device, err := url.PathUnescape(first)
+		subdir, subdirErr := url.PathUnescape(second)
+		lines := strings.Split(c.ReadText(mountRecordFolder+file), "\n")
+		if err != nil || subdirErr != nil || len(lines) < 4 {
+			continue // recordMount has not written this file, or it has just been removed.
+		}
+		out = append(out, mountRecord{
+			device: device, subdir: subdir, instance: lines[0], point: lines[1], source: lines[2], identity: lines[3],
+		})
+	}
+	return out
+}
+
 // mountRecords lists what the resource has mounted. Its device or its mount point may have
 // changed in the configuration since.
 func (m mounter) mountRecords(c *agents.Call, mounts []agents.Mount) (out []mountRecord) {
 	point := m.mountPoint(c, mounts)
-	for _, file := range c.ListFolder(mountRecordFolder) {
-		device, err := url.PathUnescape(file)
-		lines := strings.Split(c.ReadText(mountRecordFolder+file), "\n")
-		if err != nil || len(lines) < 4 {
-			continue // recordMount has not written this file, or it has just been removed.
-		}
-		instance, identity := lines[0], lines[3]
-		if instance != c.Instance() {
+	for _, n := range allMountRecords(c) {
+		if n.instance != c.Instance() {
 			continue
 		}
-		n := mountRecord{device: device, point: lines[1], source: lines[2]}
 		if n.point != point && n.source != m.source(c) {
 			continue
 		}
 		// The kernel may have given the name to another disk since, which a stop must leave alone.
-		now := diskIdentity(c, device)
-		mayBeSameDisk := now == identity || now == ""
-		if mayBeSameDisk || m.mountedOn(c, mounts, device, n.point) {
+		now := diskIdentity(c, n.device)
+		mayBeSameDisk := now == n.identity || now == ""
+		if mayBeSameDisk || m.mountedOn(c, mounts, n.device, n.point) {
 			out = append(out, n)
 		}
 	}
@@ -473,7 +498,7 @@ func (m mounter) confirmByTag(ctx context.Context, c *agents.Call, mounted strin
 func (m mounter) correctRecord(c *agents.Call, device string) {
 	mounts, _ := agents.Mounts(c) // if this fails, the configured name still counts
 	if x := agents.MountAt(mounts, m.mountPoint(c, mounts)); x != nil && !m.isOurMount(c, x, device, x.Point) {
-		c.Warn(c.Env.FS.Remove(mountRecordFile(device)))
+		c.Warn(c.Env.FS.Remove(m.newRecord(c, device, x.Point).file()))
 		device = x.Source
 		if m.onDisk(c) {
 			device = c.RealPath(device)

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -90,12 +91,77 @@ func (f FileSystem) InUse(ctx context.Context, env platform.Env, machine agents.
 	return busy, err
 }
 
-// Visit mounts the file system, calls do with its root, and proves that the device is free again. Unless writable is
-// set, it writes nothing. The caller must know that no node is using the device.
+// Access says how Visit mounts a file system.
+type Access int
+
+const (
+	// Peek writes nothing. After a crash, it misses what is only in the journal.
+	Peek Access = iota
+	// Read writes nothing either, but fails rather than miss anything.
+	Read
+	// Write replays the journal, and allows changes.
+	Write
+)
+
+// Device returns the path of the block device that has the configured name on this node.
+func (f FileSystem) Device(ctx context.Context, env platform.Env) (string, error) {
+	return mounter{kind: f.Type}.device(ctx, f.call(env))
+}
+
+// VisitMounted calls do with the root of a file system that this node has mounted, perhaps only in part. It keeps that
+// mount open meanwhile. So no stop can succeed, and no other node gets the disk while we have it.
+func (f FileSystem) VisitMounted(ctx context.Context, env platform.Env, do func(root string) error) error {
+	m, c := mounter{kind: f.Type}, f.call(env)
+	device, err := m.device(ctx, c)
+	if err != nil {
+		return err
+	}
+	before, err := m.findMount(c, device)
+	if err != nil {
+		return err
+	}
+	point := before.elsewhere
+	if before.here != nil {
+		point = before.here.Point
+	}
+	gone := fmt.Errorf("%s is in use, but is not mounted; try again when its service is at rest", f.Source())
+	if point == "" {
+		return gone
+	}
+	held, err := os.Open(env.FS.Path(point))
+	if err != nil {
+		return err
+	}
+	defer held.Close()
+	mounts, err := agents.Mounts(c) // A stop may have come before the Open, which has then got the folder below.
+	id := mountID(c, fmt.Sprintf("/proc/self/fdinfo/%d", held.Fd()))
+	if !slices.ContainsFunc(mounts, func(x agents.Mount) bool { return x.ID == id && sameDevice(c, &x, device) }) {
+		return cmp.Or(err, gone)
+	}
+	return f.visitRoot(ctx, env, Write, do) // The kernel refuses another state than that of the first mount.
+}
+
+// visitRoot mounts the file system for the time of do. The end of ctx does not interrupt the mount.
+func (f FileSystem) visitRoot(ctx context.Context, env platform.Env, how Access, do func(root string) error) error {
+	root, err := mounter{kind: f.Type}.mountDetached(context.WithoutCancel(ctx), f.call(env), how)
+	if err != nil {
+		return err
+	}
+	defer root.Close()
+	// The detached mount can be reached only through the open folder.
+	name := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
+	if err := do(name); err != nil { // That path means nothing to the user, so the message gets the configured name.
+		return errors.New(strings.ReplaceAll(err.Error(), name, f.Source()+":"))
+	}
+	return nil
+}
+
+// Visit mounts the file system, calls do with its root, and proves that the device is free again. The caller must know
+// that no node is using the device.
 //
 // The mount is detached before do runs. So no other program can keep it busy, and it cannot outlive a crash.
 func (f FileSystem) Visit(
-	ctx context.Context, env platform.Env, machine agents.Machine, writable bool, do func(root string) error,
+	ctx context.Context, env platform.Env, machine agents.Machine, how Access, do func(root string) error,
 ) (err error) {
 	// The end of ctx interrupts none of the commands below, so whatever they activate or mount is also released.
 	cleanup := context.WithoutCancel(ctx)
@@ -115,16 +181,8 @@ func (f FileSystem) Visit(
 			return err
 		}
 	}
-	root, err := mounter{Machine: machine, kind: f.Type}.mountDetached(cleanup, f.call(env), writable)
-	if err != nil {
+	if err := f.visitRoot(ctx, env, how, do); err != nil {
 		return err
-	}
-	// The detached mount can be reached only through the open folder.
-	name := fmt.Sprintf("/proc/%d/fd/%d", os.Getpid(), root.Fd())
-	err = do(name)
-	root.Close()
-	if err != nil { // The path in /proc means nothing to the user, so the message gets the configured name instead.
-		return errors.New(strings.ReplaceAll(err.Error(), name, f.Source()+":"))
 	}
 	busy, err := f.InUse(cleanup, env, machine)
 	if busy {
@@ -167,29 +225,33 @@ func writeProtect(ctx context.Context, c *agents.Call, device string) (undo func
 }
 
 // mountDetached returns the root of a new mount that has no mount point. Closing it unmounts the file system.
-func (m mounter) mountDetached(ctx context.Context, c *agents.Call, writable bool) (*os.File, error) {
+func (m mounter) mountDetached(ctx context.Context, c *agents.Call, how Access) (*os.File, error) {
 	device, err := m.device(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	options := c.Param("options")
-	if !writable && m.onDisk(c) {
+	if how != Write && m.onDisk(c) {
 		fstype, err := c.Query(ctx, scanLimit, "blkid", "-p", "-o", "value", "-s", "TYPE", device)
 		if err != nil {
 			return nil, err
 		}
-		options = strings.Trim(options+",ro,"+noRecovery[strings.TrimSpace(fstype)], ",")
+		options += ",ro"
+		if how == Peek { // Otherwise the kernel refuses a protected device whose journal has to be replayed.
+			options += "," + noRecovery[strings.TrimSpace(fstype)]
+		}
+		options = strings.Trim(options, ",")
 		unprotect, err := writeProtect(ctx, c, device)
 		if err != nil {
 			return nil, err
 		}
 		defer unprotect() // Only the act of mounting would write, so the protection can end before the mount does.
 	}
-	point, err := os.MkdirTemp(c.Env.FS.Path("/run"), "haobox-mount-")
+	point, remove, err := privateMountPoint(c)
 	if err != nil {
 		return nil, err
 	}
-	defer os.Remove(point)
+	defer remove()
 	if err := m.runMount(ctx, c, device, point, options); err != nil {
 		return nil, err
 	}

@@ -311,7 +311,8 @@ func (k *kernel) run(action string) {
 	system.Groups = strings.Fields(k.params["groups"])
 	switch action {
 	case "visit", "visit writable":
-		result = fmt.Sprint(system.Visit(ctx, k.env.Env, k.machine(), action != "visit", func(root string) error {
+		how := map[string]Access{"visit": Peek, "visit writable": Write}[action]
+		result = fmt.Sprint(system.Visit(ctx, k.env.Env, k.machine(), how, func(root string) error {
 			if k.say("visit"); k.fault("visit") != nil {
 				return fmt.Errorf("cannot read %s/x", root)
 			}
