@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-// departureOverhead is about how long the stop, the change and the start take. Our choice.
+// departureOverhead is about how long the checks and the change take. Our choice.
 const departureOverhead = 10 * time.Second
 
 // removeWithData is the rest of Remove, after its edit has been checked. heir is the node that gets the data.
@@ -93,7 +93,8 @@ func (r *removal) departurePlan(d *appdata.Departure, s *api.Service, heir strin
 		if d.Units != nil {
 			what += " (" + phrase.Names(d.Units) + ")"
 		}
-		outage := phrase.Duration((d.Estimate() + departureOverhead).Round(departureOverhead))
+		restart := time.Duration(s.StopSeconds+max(s.StartSeconds, s.Health.StartSeconds)) * time.Second
+		outage := phrase.Duration((d.Estimate() + restart + departureOverhead).Round(departureOverhead))
 		plan = append(plan, fmt.Sprintf("this stops %s on %s for about %v", what, s.OwnerName, outage))
 	}
 	for _, line := range d.Describe() {

@@ -22,7 +22,7 @@ func (d definition) mountsBefore() (all []mountBefore) {
 	for _, use := range d.uses("fs") {
 		e := d.resolve(use)
 		all = append(all, mountBefore{
-			e.Get("device"), e.Get("mountpoint"), e.Get(resource.AttrSubdir), e.Get("fstype"), e.Get("options"),
+			e.Get("device"), e.Get("mountpoint"), e.Get("subdir"), e.Get("fstype"), e.Get("options"),
 		})
 	}
 	return all

@@ -113,11 +113,12 @@ func (n Node) whileHeld(ctx context.Context, h *Hold, do func(context.Context) e
 	}
 	// The leader has seen the service stop and freeze, but this node may hear of that a moment later.
 	for range platform.Poll(ctx, n.Env.Clock, holdPause/10, holdPause*4) {
-		if err = check(); err == nil {
+		err = check()
+		if err == nil {
 			break
 		}
 	}
-	if err = cmp.Or(ctx.Err(), err); err != nil {
+	if err := cmp.Or(ctx.Err(), err); err != nil {
 		return err
 	}
 	held, end := context.WithCancelCause(ctx)
@@ -148,11 +149,12 @@ func request(ctx context.Context, env platform.Env, id, action string) error {
 func Thaw(ctx context.Context, env platform.Env, conf *config.Config, id string) (err error) {
 	h := &Handover{peers: peersOf(env, conf)}
 	for range platform.Poll(ctx, env.Clock, holdPause, thawLimit) {
-		if err = h.checkIdle(ctx); err == nil {
+		err = h.checkIdle(ctx)
+		if err == nil {
 			err = request(ctx, env, id, "unfreeze")
 		}
 		if err == nil {
-			return ctx.Err()
+			return nil
 		}
 	}
 	return fmt.Errorf(`%s stays frozen, because a node may still be writing to its disk: %w; `+

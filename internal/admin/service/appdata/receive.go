@@ -340,7 +340,7 @@ func (n Node) install(ctx context.Context, d destination, aside string) (kept st
 
 // systemctlLine returns the command with which a person enables or disables units at once.
 func systemctlLine(verb string, units []string) string {
-	return words.Join(append([]string{"systemctl", verb, "--now"}, units...))
+	return "systemctl " + verb + " --now " + words.Join(units)
 }
 
 // SwitchUnits is the handler of the operation SwitchUnits.
