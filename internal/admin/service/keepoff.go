@@ -80,6 +80,7 @@ func (o Operator) apply(ctx context.Context, id string, settings []Setting) erro
 	if err != nil {
 		return err
 	}
+	o.Progress = func(string) {} // The notes would warn of lines in cluster.conf that the user has not written.
 	_, err = o.change(ctx, spec, applyChange, func(doc *xmldoc.Document) error {
 		d, err := find(doc, id)
 		if err != nil {

@@ -70,14 +70,17 @@ type Footprint struct {
 
 var (
 	// notData matches the logs, locks and temporary files of a server, which need not be the same in two runs.
-	notData = regexp.MustCompile(`\.(log|out|err|pid|lock|sock|tmp|index)$|/(logs?|cache|run)/|./te?mp/`)
-	// segment matches a file of a numbered series, as in db1-bin.000042. A server may begin one on each node.
-	segment = regexp.MustCompile(`\.\d+(\.\w+)?$`)
+	notData = regexp.MustCompile(`\.(log|out|err|pid|lock|sock|tmp|index)$|/(logs?|locks?|pids?|cache|run)/|./te?mp/`)
+	// segment matches a file of a numbered series, as in db1-bin.000042. A server may begin one at each start,
+	// or only when a client writes, so it shows no more than the folder that is in use.
+	segment = regexp.MustCompile(`\.\d+(\.\w+)?$|/log\.[0-9a-f]+$`)
 )
 
-// data returns those of Files that may have the server's data.
+// data returns those of Files that may have the server's data, and that a later run may open again.
 func (f Footprint) data() []File {
-	return slices.DeleteFunc(slices.Clone(f.Files), func(x File) bool { return notData.MatchString(x.Path) })
+	return slices.DeleteFunc(slices.Clone(f.Files), func(x File) bool {
+		return notData.MatchString(x.Path) || segment.MatchString(x.Path)
+	})
 }
 
 // HasData reports whether the server keeps a data file open.
@@ -264,7 +267,7 @@ func (f Footprint) storesByHost(seen Footprint) (store, other string) {
 	ours, theirs := f.hostStores(f.Files), seen.hostStores(seen.Files)
 	// A server that closes its files after each use shows its store only by making a new one. Open files are the
 	// better sign, because a store that was given up may still lie there.
-	if !f.HasData() {
+	if !f.HasData() && ours == nil {
 		ours = f.hostStores(f.HostNamed)
 		theirs = seen.hostStores(slices.DeleteFunc(slices.Clone(seen.HostNamed), func(x File) bool { return !x.New }))
 	}

@@ -59,6 +59,8 @@ func TestFootprint_Compare(t *testing.T) {
 		{"a local store", "n1 /d/LOCK /d/db", "n2 /d/LOCK /srv/db", "", "it uses /srv/db instead of /d/db"},
 		{"no store", "n1 /d/db", "n2", "", "it does not open its data, such as /d/db"},
 		{"segments", "n1 /d/wal/01", "n2 +/d/wal/02", "n1 /d/wal/03", ""},
+		{"a segment that only a write opens", "n1 /d/v2/log.a1 /d/pid/smtp", "n2", "", ""},
+		{"segments by host", "n1 /d/n1/log.1", "n2 /d/n2/log.1", "", byHost + "/d/n2 instead of /d/n1"},
 		{"temporary folders", "n1 /d/db /d/xa/f", "n2 /d/db +/d/yb/f", "n1 /d/db /d/zc/f", ""},
 		{"tables that clients open", "n1 /d/ib /d/shop/a", "n2 /d/ib /d/shop/b", "", ""},
 		{"a segment beside a closed table", "n1 /d/ib /d/t /d/w1", "n2 /d/ib +/d/w2", "n1 /d/ib /d/t /d/w3", ""},
