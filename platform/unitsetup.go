@@ -11,6 +11,8 @@ type UnitSetup struct {
 	Commands []UnitFile
 	// Words are the arguments of those programs, and the assignments of Environment.
 	Words []string
+	// Conditions are the paths that its conditions and assertions test. One is optional unless it has to exist.
+	Conditions []UnitFile
 	// ConfigDirs are those of ConfigurationDirectory. They are relative to /etc.
 	ConfigDirs []string
 	// Users and Groups are the names or numbers of the accounts that the unit uses and systemd does not create.

@@ -29,8 +29,8 @@ type Inventories struct {
 type Inventory struct {
 	// Service is the full name of the service in cluster.conf.
 	Service string `json:"service" cbor:"1,keyasint,omitempty"`
-	// Uses names the units and accounts that this node has found the application to use, such as "user:www-data". The
-	// other nodes include them in their own inventories.
+	// Uses names the units, accounts and files that this node has found the application to use, such as
+	// "user:www-data". The other nodes include them in their own inventories.
 	Uses []string `json:"uses,omitempty" cbor:"2,keyasint,omitempty"`
 	// Running says that the application is running on this node.
 	Running bool `json:"running,omitempty" cbor:"3,keyasint,omitempty"`

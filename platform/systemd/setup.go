@@ -34,6 +34,13 @@ func (p properties) setup() platform.UnitSetup {
 		s.Commands = append(s.Commands, platform.UnitFile{Path: program, Optional: row[2] == true})
 		s.Words = append(s.Words, arguments...)
 	}
+	// A row begins with the kind, whether it is one of several alternatives, whether it is negated, and the parameter.
+	for _, row := range slices.Concat(rows("Conditions"), rows("Asserts")) {
+		if file, _ := row[3].(string); strings.HasPrefix(file, "/") {
+			optional := row[1] == true || row[2] == true
+			s.Conditions = append(s.Conditions, platform.UnitFile{Path: file, Optional: optional})
+		}
+	}
 	if p["DynamicUser"] != true { // With DynamicUser, systemd creates the accounts itself.
 		s.Users = strings.Fields(p.text("User"))
 		s.Groups = append(s.Groups, strings.Fields(p.text("Group"))...)

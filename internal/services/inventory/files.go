@@ -82,23 +82,28 @@ func (s *survey) addConfig(file string) {
 	}
 }
 
-// addFiles makes items of the files at and below the roots. A tree with too many files becomes a single item.
+// addFiles makes items of the files at and below the roots.
 func (s *survey) addFiles(ctx context.Context) {
 	for _, root := range slices.Sorted(maps.Keys(s.roots)) {
-		found, err := s.files.tree(root, s.Exclude)
-		s.fail(err) // It notes the first error, and ignores nil.
-		if len(found) >= maxFiles {
-			found = []file{summarize(root, found)}
+		s.addTree(ctx, root)
+	}
+}
+
+// addTree makes items of the files at and below a path. A tree with too many files becomes a single item.
+func (s *survey) addTree(ctx context.Context, root string) {
+	found, err := s.files.tree(root, s.Exclude)
+	s.fail(err) // It notes the first error, and ignores nil.
+	if len(found) >= maxFiles {
+		found = []file{summarize(root, found)}
+	}
+	for _, f := range found {
+		if unitguard.IsGuard(f.name) { // Each node writes its own, and one with an older release has none.
+			continue
 		}
-		for _, f := range found {
-			if unitguard.IsGuard(f.name) { // Each node writes its own, and one with an older release has none.
-				continue
-			}
-			s.addSystemOwners(ctx, f.owner)
-			access := fmt.Sprint(f.mode, s.namesOf(ctx, f.owner))
-			s.items[printable(f.name)] = api.InventoryItem{
-				Value: f.hash, Access: s.files.hash(access), Revision: inventorydiff.Fingerprint(f.revision, access),
-			}
+		s.addSystemOwners(ctx, f.owner)
+		access := fmt.Sprint(f.mode, s.namesOf(ctx, f.owner))
+		s.items[printable(f.name)] = api.InventoryItem{
+			Value: f.hash, Access: s.files.hash(access), Revision: inventorydiff.Fingerprint(f.revision, access),
 		}
 	}
 }
@@ -125,6 +130,10 @@ type file struct {
 	name, hash, revision string
 	mode                 fs.FileMode
 	owner                owner
+	// at is where the content of a regular file is, and stamp changes with that. Both are "" for anything else.
+	at, stamp string
+	// link says that name is a symbolic link.
+	link bool
 }
 
 // files reads the files of this node, except for those on the services' file systems.
@@ -134,8 +143,14 @@ type files struct {
 	key []byte
 	// foreign has the directories that are never entered.
 	foreign map[string]bool
+	// foreignOrRemote also has the mount points of network file systems. It is nil until the round needs it.
+	foreignOrRemote map[string]bool
 	// hashes has those of this round, and earlier those of the last one. Both are indexed by name and stamp.
 	hashes, earlier map[string]string
+	// mentions and earlierMentions are the same for the paths in the files.
+	mentions, earlierMentions map[string][]mention
+	// namedRoom is what this round has left of namedBudget.
+	namedRoom int
 	// trees has the results of this round. Many services may be instances of one application.
 	trees map[string][]file
 }
@@ -148,7 +163,8 @@ func (f *files) begin(key []byte, points []string) {
 	}
 	f.key = key
 	f.earlier, f.hashes = f.hashes, map[string]string{}
-	f.trees, f.foreign = map[string][]file{}, map[string]bool{}
+	f.earlierMentions, f.mentions, f.namedRoom = f.mentions, map[string][]mention{}, namedBudget
+	f.trees, f.foreign, f.foreignOrRemote = map[string][]file{}, map[string]bool{}, nil
 	for _, folder := range slices.Concat(volatileFolders, points) {
 		f.foreign[folder] = true
 	}
@@ -311,8 +327,10 @@ func (w *walk) add(name, at string, info fs.FileInfo) error {
 			return err
 		}
 		revision := fmt.Sprint(at, info.ModTime().UTC().Format(time.RFC3339Nano), info.Size())
-		w.found = append(w.found,
-			file{name: name, hash: hash, revision: revision, mode: info.Mode(), owner: ownerOf(info)})
+		w.found = append(w.found, file{
+			name: name, hash: hash, revision: revision, mode: info.Mode(), owner: ownerOf(info),
+			at: at, stamp: stamp(info),
+		})
 	}
 	return nil
 }
@@ -327,9 +345,13 @@ func (w *walk) addLink(name, at string) error {
 	regular := info != nil && info.Mode().IsRegular()
 	compared := isBelow(target, "/etc") && !w.exclude.Match(target)
 	if regular && compared {
-		return w.add(name, target, info)
+		if err := w.add(name, target, info); err != nil {
+			return err
+		}
+		w.found[len(w.found)-1].link = true
+		return nil
 	}
-	w.found = append(w.found, file{name: name, hash: w.hash(target), revision: target})
+	w.found = append(w.found, file{name: name, hash: w.hash(target), revision: target, link: true})
 	return nil
 }
 
@@ -344,15 +366,11 @@ func (f *files) hashContent(name string, info fs.FileInfo) (string, error) {
 		f.hashes[index] = hash
 		return hash, nil
 	}
-	// The application's user may have put a pipe or a link there meanwhile.
-	content, err := f.fs.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
+	content, err := f.openRegular(name)
 	if err != nil {
 		return "", err
 	}
 	defer content.Close()
-	if now, err := content.Stat(); err != nil || !now.Mode().IsRegular() {
-		return "", fs.ErrNotExist // The file that was listed is gone, so visit skips it.
-	}
 	mac := hmac.New(sha256.New, f.key)
 	fmt.Fprintln(mac, info.Size())
 	if _, err := io.Copy(mac, io.LimitReader(content, maxContent)); err != nil {
@@ -360,6 +378,20 @@ func (f *files) hashContent(name string, info fs.FileInfo) (string, error) {
 	}
 	f.hashes[index] = inventorydiff.Shorten(mac.Sum(nil))
 	return f.hashes[index], nil
+}
+
+// openRegular opens a file that was listed as a regular one. The application's user may have put a pipe or a link
+// there meanwhile.
+func (f *files) openRegular(name string) (platform.File, error) {
+	content, err := f.fs.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0)
+	if err != nil {
+		return nil, err
+	}
+	if now, err := content.Stat(); err != nil || !now.Mode().IsRegular() {
+		content.Close()
+		return nil, fs.ErrNotExist // The file that was listed is gone, so it is skipped.
+	}
+	return content, nil
 }
 
 // stampOf returns a text that changes when one of some files does. It is "" if all are missing or empty.

@@ -6,6 +6,8 @@
 //	units.go      what the units name, and what they cannot start without
 //	packages.go   what dpkg or rpm has installed
 //	files.go      which files count, and their hashes
+//	named.go      the files that the configuration names
+//	mentions.go   how a path is found in a configuration file
 //	accounts.go   users and groups, and how to change their IDs
 //	data.go       who runs the application, and who owns its data
 //	watch.go      the repeated surveys of a running rgmanager
@@ -94,18 +96,25 @@ func Applications(set *resource.Set, nodes []string) (all []Application, points 
 // Request asks for the inventory of an application.
 type Request struct {
 	Application
-	// Uses are the units and accounts that the other nodes have found it to use.
+	// Uses are the units, accounts and files that the other nodes have found it to use.
 	Uses []string `json:"uses,omitempty"`
-	// Reference has the IDs of the users and groups that own the data.
+	// Reference has the IDs of the users and groups that own the data, and the files that the application needs.
 	Reference Reference `json:"reference,omitzero"`
 	// Data says what the mount points have on this node.
 	Data DataState `json:"-"`
 }
 
-// Reference is api.Inventory.DataOwners of the node that has the data, or had them last.
+// Reference is what the node reports that runs the service or has its data, or that did so last.
 type Reference struct {
-	Node   string              `json:"node"`
+	Node string `json:"node"`
+	// Owners is its api.Inventory.DataOwners, and Files are its NamedFiles.
 	Owners []api.InventoryItem `json:"owners,omitempty"`
+	Files  []string            `json:"files,omitempty"`
+}
+
+// NamedFiles returns the files that a node has, and that its configuration names.
+func NamedFiles(x api.Inventory) []string {
+	return slices.DeleteFunc(slices.Clone(x.Uses), func(use string) bool { return !path.IsAbs(use) })
 }
 
 // Result is the answer to a Request.
@@ -152,6 +161,10 @@ func deriveKey(secret []byte) []byte {
 	return mac.Sum(nil)
 }
 
+// method counts the changes to what an inventory covers. While the nodes are updated, those with different releases
+// would otherwise seem to differ.
+const method = 2
+
 // survey is one call of Take.
 type survey struct {
 	*Collector
@@ -159,8 +172,10 @@ type survey struct {
 	items map[string]api.InventoryItem
 	// roots are the files and directories to compare.
 	roots map[string]bool
-	// uses has the units and accounts that were found, and becomes api.Inventory.Uses. The value is true only for an
-	// account with which the application itself runs.
+	// mentions are the paths that the units name.
+	mentions []mention
+	// uses has the units, accounts and files that were found, and becomes api.Inventory.Uses. The value is true only
+	// for an account with which the application itself runs.
 	uses map[string]bool
 	// running names the units that are active, and processes are theirs.
 	running   []string
@@ -181,11 +196,13 @@ func (c *Collector) Take(ctx context.Context, r Request) (Result, error) {
 	}
 	s.addUnits(ctx)
 	s.addFiles(ctx)
+	s.addNamed()
 	owners := s.dataOwners(ctx)
 	inv := api.Inventory{Service: r.Service, Uses: slices.Sorted(maps.Keys(s.uses)), Running: s.running != nil}
-	// Every node examines the units and accounts that any node has found, so that the inventories can be compared.
+	// Every node examines all that any node has found, so that the inventories can be compared.
 	uses := slices.Compact(slices.Sorted(slices.Values(slices.Concat(inv.Uses, r.Uses))))
 	s.addAccounts(ctx, uses)
+	s.compareNamed(ctx, uses)
 	s.checkIDs(ctx)
 	maps.DeleteFunc(s.items, func(name string, _ api.InventoryItem) bool { return r.Exclude.Match(name) })
 	for _, name := range owners {
@@ -194,7 +211,7 @@ func (c *Collector) Take(ctx context.Context, r Request) (Result, error) {
 		}
 	}
 	// Only inventories with the same scope are compared. It covers the key of the hashes, and what was examined.
-	inv.Scope = c.files.hash(fmt.Sprint(uses, r.Points, r.Exclude))
+	inv.Scope = c.files.hash(fmt.Sprint(method, uses, r.Points, r.Exclude))
 	return Result{Inventory: inventorydiff.WithItems(inv, s.items), Lacks: s.lacks}, cmp.Or(s.err, ctx.Err())
 }
 

@@ -108,6 +108,7 @@ func (s *survey) addUnit(ctx context.Context, u *platform.Unit) {
 			s.addConfig(path.Clean(match[1]))
 		}
 	}
+	s.addMentionsOf(u)
 	for _, account := range accountsOf(u) {
 		s.uses[account] = true
 	}
@@ -115,6 +116,29 @@ func (s *survey) addUnit(ctx context.Context, u *platform.Unit) {
 	if !packaged {
 		s.addPrograms(ctx, u)
 	}
+}
+
+// addMentionsOf notes the paths in the conditions and the arguments of a unit.
+func (s *survey) addMentionsOf(u *platform.Unit) {
+	var all []mention
+	for _, file := range u.Setup.Conditions {
+		if strings.HasPrefix(file.Path, "/etc/") && !strings.ContainsAny(file.Path, "*?[") {
+			s.addConfig(path.Clean(file.Path))
+		}
+		if !file.Optional {
+			all = append(all, mention{path: path.Clean(file.Path), input: true})
+		}
+	}
+	// A unit with its own root directory finds its files there. checkUnit knows which programs are optional.
+	if !u.Setup.OwnRoot {
+		for _, m := range findMentions(strings.Join(u.Setup.Words, "\n")) {
+			isProgram := func(c platform.UnitFile) bool { return c.Path == m.path }
+			if path.IsAbs(m.path) && !slices.ContainsFunc(u.Setup.Commands, isProgram) {
+				all = append(all, m)
+			}
+		}
+	}
+	s.mentions = append(s.mentions, all...)
 }
 
 // isOwnDropIn reports whether a drop-in belongs to the application. Ours do not, nor do those for all units of a type.

@@ -14,7 +14,7 @@ import (
 
 // An inventory describes what an application consists of on this node: its units, accounts, packages and configuration
 // files. This file takes the inventories of all services again and again, in rounds. The "reference" of a service is
-// the node that has its shared data, together with the IDs of the accounts that own those data.
+// the node that runs it, together with the IDs of the accounts that own its data, and the files that it needs.
 
 // roundLimit is how long the other checks of readiness wait for a round. Our choice: it normally takes milliseconds.
 const roundLimit = 10 * time.Second
@@ -118,10 +118,10 @@ func (w *Watch) run(ctx context.Context, r Round) (out Outcome) {
 func (w *Watch) examine(ctx context.Context, a Application, view inventorydiff.View, s watched) (watched, error) {
 	others := view.Others.Of(a.Service)
 	r := Request{Application: a, Uses: others.Uses()}
-	// Where the service runs, its data can be examined. Elsewhere, the IDs of their owners come from the reference.
+	// Where the service runs, its data can be examined. Elsewhere, the reference says what a start needs.
 	if view.Started[a.Service] {
 		r.Data = DataMounted
-	} else if a.Points != nil {
+	} else {
 		r.Reference = s.reference.follow(others)
 	}
 	var err error
@@ -156,7 +156,7 @@ func (w *Watch) updating() bool {
 }
 
 // follow returns the reference after new reports of the other nodes. If the reference node no longer reports, its last
-// IDs are kept. They are needed most after that node has failed, to decide which node can take the service.
+// report is kept. That is needed most after that node has failed, to decide which node can take the service.
 func (r Reference) follow(others inventorydiff.Nodes) Reference {
 	for _, node := range slices.Sorted(maps.Keys(others)) {
 		if others[node].Running {
@@ -164,7 +164,7 @@ func (r Reference) follow(others inventorydiff.Nodes) Reference {
 		}
 	}
 	if x, reports := others[r.Node]; reports {
-		r.Owners = x.DataOwners
+		r.Owners, r.Files = x.DataOwners, NamedFiles(x)
 	}
 	return r
 }

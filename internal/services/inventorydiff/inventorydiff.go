@@ -60,7 +60,7 @@ func (r Reports) Of(service string) Nodes {
 
 func byService(a, b api.Inventory) int { return strings.Compare(a.Service, b.Service) }
 
-// Uses returns the units and accounts that any of the nodes has found the application to use.
+// Uses returns the units, accounts and files that any of the nodes has found the application to use.
 func (n Nodes) Uses() (names []string) {
 	for _, x := range n {
 		names = append(names, x.Uses...)

@@ -165,7 +165,7 @@ func (c Change) reference(nodes inventorydiff.Nodes) inventory.Reference {
 		}
 	}
 	node := cmp.Or(running, idle)
-	return inventory.Reference{Node: node, Owners: nodes[node].DataOwners}
+	return inventory.Reference{Node: node, Owners: nodes[node].DataOwners, Files: inventory.NamedFiles(nodes[node])}
 }
 
 // answerComparison takes the inventories on this node. They come first, because an answer has limited room.
