@@ -371,6 +371,9 @@ func (sc serviceCommands) showService(c *cli.Context) error {
 	row("health", strings.TrimSuffix(string(verdict)+": "+why, ": "))
 	row("answer", s.Health.Output)
 	row("ports", strings.Trim(fmt.Sprint(s.Health.Ports), "[]"))
+	for _, d := range s.Disks {
+		row("disk", diskText(s.Name, d))
+	}
 	label := "instances" // Only the first row of a list has a label.
 	for _, instance := range s.Instances {
 		row(label, strings.TrimSuffix(instance.String()+": "+instance.Why, ": "))

@@ -6,6 +6,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/statuspage"
 )
 
 func (sc serviceCommands) serviceGrow() *cli.Command {
@@ -35,4 +37,15 @@ func (sc serviceCommands) serviceGrow() *cli.Command {
 			return sc.result(c, grown, grown.Summary+"\n")
 		}),
 	}
+}
+
+// diskText says how full a disk of a service is. It is "" until that has been measured.
+func diskText(name string, d api.ServiceDisk) string {
+	switch {
+	case d.Size == 0:
+		return ""
+	case d.AlmostFull:
+		return d.Dir + " is almost full, and uses " + d.Usage() + "; " + statuspage.DiskRemedy(name, d)
+	}
+	return d.Dir + " uses " + d.Usage()
 }

@@ -120,6 +120,11 @@
       <shortdesc lang="en">Accepted differences between the nodes</shortdesc>
       <content type="string"/>
     </parameter>
+    <parameter name="disk_warning" reconfig="1">
+      <longdesc lang="en">Percentage of the space or the inodes of a disk from which on status warns. The default is 90, and 0 turns the warning off.</longdesc>
+      <shortdesc lang="en">How full a disk may get without a warning, in percent</shortdesc>
+      <content type="string"/>
+    </parameter>
     <parameter name="open_ports" reconfig="1">
       <longdesc lang="en">Ports to open in firewalld on every node that may run the service, such as 80,443,53/udp.</longdesc>
       <shortdesc lang="en">Ports to open in firewalld</shortdesc>

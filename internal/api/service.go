@@ -54,6 +54,8 @@ type Service struct {
 	// Differences has a clause for each file, account and package of its application that differs between its nodes,
 	// unless that is accepted.
 	Differences []string `json:"differences,omitempty"`
+	// Disks are its file systems on shared disks, while its owner has them mounted.
+	Disks []ServiceDisk `json:"disks,omitempty"`
 	// Missing names the subtrees that a service with FlagPartial runs without.
 	Missing string `json:"missing,omitempty"`
 	// RetryAt is when the service, or what it runs without, is next tried. It is zero if that waits for an event.

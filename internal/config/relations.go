@@ -122,6 +122,9 @@ func (k *relationChecker) syntax(n *resource.Node) {
 	if _, err := resource.ParseExclusions(n.Get(resource.AttrCompareExclude)); err != nil {
 		k.err(n.Elem, resource.AttrCompareExclude, "%v", err)
 	}
+	if _, err := resource.ParseDiskWarning(n.Get(resource.AttrDiskWarning)); err != nil {
+		k.err(n.Elem, resource.AttrDiskWarning, "%v", err)
+	}
 	k.set.Constraints(n, func(a resource.ConstraintAttr, err error) {
 		if a.Allowed != "" {
 			k.add(severity.Problem, n.Elem, a.Name, clip(err.Error()), a.Allowed)

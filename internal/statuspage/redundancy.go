@@ -55,7 +55,7 @@ func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 // votes, although cluster.conf provides for that loss. It is a last resort, and adds nothing if the cluster has a
 // known obstacle to any recovery, or if another problem already asks for a person.
 func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]whatif.Answer) {
-	isBad := func(x api.Problem) bool { return x.Level == api.LevelBad }
+	isBad := func(x api.Problem) bool { return x.Level == api.LevelBad && x.Kind != KindDiskFull }
 	if c.Obstacle != "" || slices.ContainsFunc(p.Problems, isBad) {
 		return
 	}

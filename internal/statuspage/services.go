@@ -135,6 +135,7 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 	j.judgeFlagsAndFailures(g, &row)
 	j.judgeServing(&g, &row)
 	j.judgeFailover(g, &row)
+	j.judgeDisks(g, &row)
 	return row
 }
 

@@ -156,6 +156,7 @@ func chooseService(st *api.Status, name string) (string, error) {
 func obstacle(p *statuspage.Page) *api.Problem {
 	harmless := []api.ProblemKind{
 		statuspage.KindDrillFailed, statuspage.KindCertificateExpires, statuspage.KindNoRedundancy,
+		statuspage.KindDiskFull,
 	}
 	for _, x := range p.Problems {
 		if x.Level != api.LevelGood && !slices.Contains(harmless, x.Kind) {

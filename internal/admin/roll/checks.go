@@ -34,7 +34,7 @@ func harmless(kind api.ProblemKind) bool {
 		statuspage.KindProgramReplaced, statuspage.KindRolling, statuspage.KindRollStopped, statuspage.KindNodeStandby,
 		statuspage.KindDrillFailed, statuspage.KindEventsOff, statuspage.KindAlertMissing,
 		statuspage.KindAlertUndelivered, statuspage.KindSettingsDiffer, statuspage.KindCertificateExpires,
-		postgres.PendingRestart,
+		statuspage.KindDiskFull, postgres.PendingRestart,
 		// These need not block here, because the method drained checks whether the cluster can lose each node.
 		statuspage.KindNoRedundancy, statuspage.KindStandbyQuorum,
 	}, kind)

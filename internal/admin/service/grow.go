@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/shell"
+	"github.com/haobox/haobox/platform"
 )
 
 // Grow is the operation behind "haobox service grow". The others are a node's part in it.
@@ -110,7 +111,29 @@ func (h Handlers) RescanDisks(ctx context.Context, in DiskRequest) ([]storage.Sh
 
 // GrowMounted is the handler of the operation GrowMounted.
 func (h Handlers) GrowMounted(ctx context.Context, in DiskRequest) (storage.Layout, error) {
-	return in.Grow(ctx, h.Node.Env, in.Agreed, in.Extension)
+	l, err := in.Grow(ctx, h.Node.Env, in.Agreed, in.Extension)
+	if err == nil {
+		h.awaitReport(ctx, l)
+	}
+	return l, err
+}
+
+// reportLimit is how long GrowMounted waits for the status to have the new size. Our choice: that takes milliseconds.
+const reportLimit = 5 * time.Second
+
+// awaitReport lets the warning about a full disk end before the command does. If that fails, it ends within a minute.
+func (h Handlers) awaitReport(ctx context.Context, l storage.Layout) {
+	daemons := api.NewClient(h.Node.Env.FS)
+	if daemons.MeasureDisks(ctx) != nil {
+		return
+	}
+	isNew := func(d api.ServiceDisk) bool { return d.Size == l.Capacity && d.DeviceSize == l.DeviceSize }
+	hasNew := func(s api.Service) bool { return slices.ContainsFunc(s.Disks, isNew) }
+	for range platform.Poll(ctx, h.Node.Env.Clock, lookPause, reportLimit) {
+		if st, err := daemons.Status(ctx); err != nil || slices.ContainsFunc(st.Services, hasNew) {
+			return
+		}
+	}
 }
 
 // grower is one call of Grow.
@@ -164,8 +187,9 @@ func (h Handlers) Grow(ctx context.Context, in Growth) (Grown, error) {
 // chooseDisk returns the file system at dir, or the only one.
 func chooseDisk(service string, all []storage.FileSystem, dir string) (storage.FileSystem, error) {
 	var dirs []string
+	oneDisk := !slices.ContainsFunc(all, func(f storage.FileSystem) bool { return f.Source() != all[0].Source() })
 	for _, f := range all {
-		if f.Dir() == path.Clean(dir) || dir == "" && len(all) == 1 {
+		if f.Dir() == path.Clean(dir) || dir == "" && oneDisk {
 			return f, nil
 		}
 		dirs = append(dirs, shell.Word(f.Dir()))

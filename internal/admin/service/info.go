@@ -34,6 +34,8 @@ type Info struct {
 	Failover  *statuspage.Failover  `json:"failover,omitempty"`
 	// Health says whether it serves, and on which ports.
 	Health api.ServiceHealth `json:"health,omitzero"`
+	// Disks says how full its file systems are, while it runs.
+	Disks []api.ServiceDisk `json:"disks,omitempty"`
 	// Availability covers the last 30 days. Only Show sets it.
 	Availability *availability.Report `json:"availability,omitempty"`
 
@@ -129,6 +131,7 @@ func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 	}
 	info.State, info.Node, info.Since, info.Flags = s.State.String(), s.OwnerName, s.Transition, s.Flags.Names()
 	info.Note, info.Health = cmp.Or(s.Reason, s.Wait.Text), s.Health
+	info.Disks = s.Disks
 	info.Instances = statuspage.InstancesOf(st, d.id())
 	if info.Instances == nil {
 		info.Failover = statuspage.FailoverOf(st, s)

@@ -71,7 +71,7 @@ func sameFlags(a, b *Attr) bool {
 var steering = append(ConstraintNames(),
 	AttrDomain, AttrAutostart, AttrExclusive, "priority", AttrOpenPorts, AttrCompareExclude, AttrCompareAccepted,
 	AttrOnStandby, AttrDepend, AttrDependMode, AttrRecovery, AttrHardRecovery, AttrStopTimeout,
-	"max_restarts", "restart_expire_time",
+	"max_restarts", "restart_expire_time", AttrDiskWarning,
 	"migrate", "migration_mapping", "migration_uri", "migrate_options", "tunnelled", "status_program", "no_kill",
 )
 

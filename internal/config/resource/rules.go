@@ -612,6 +612,7 @@ var builtinRules = [...]Rule{
 		{Name: "on_standby", Reconfig: true, ContentType: "string", Short: "stay or stop, if it cannot leave a node on standby", Long: "What to do on a standby node if no other node may run the service: stay (the default) or stop."},
 		{Name: "compare_exclude", Reconfig: true, ContentType: "string", Short: "What is not compared between the nodes", Long: "Patterns for the files, accounts and packages that are not compared between the nodes, such as /etc/shop/keys,*.pem,user:shop."},
 		{Name: "compare_accepted", Reconfig: true, ContentType: "string", Short: "Accepted differences between the nodes", Long: "Fingerprints of the differences between the nodes that an administrator has accepted. haobox service set writes them."},
+		{Name: "disk_warning", Reconfig: true, ContentType: "string", Short: "How full a disk may get without a warning, in percent", Long: "Percentage of the space or the inodes of a disk from which on status warns. The default is 90, and 0 turns the warning off."},
 		{Name: "open_ports", Reconfig: true, ContentType: "string", Short: "Ports to open in firewalld", Long: "Ports to open in firewalld on every node that may run the service, such as 80,443,53/udp."},
 	}, Actions: []Action{
 		{Name: "start", Timeout: 5},

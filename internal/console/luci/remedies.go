@@ -74,6 +74,10 @@ func remedyTable() map[api.ProblemKind]remedy {
 			return x.ifPermitted(access.Configure, button{Label: label, Href: x.scope.url("configure/" + name)})
 		}
 	}
+	grow := func(x f) []button {
+		href := x.scope.url("grow-disk", "name", x.object)
+		return x.ifPermitted(access.Configure, button{Label: "Grow a Disk", Href: href})
+	}
 	logs, history, alerts := page("Node Logs", "logs"), page("History", "versions"), page("Alerts", "alerts")
 	fences, nodes := page("Fence Devices", "fences"), page("Nodes", "nodes")
 	return map[api.ProblemKind]remedy{
@@ -149,6 +153,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 		statuspage.KindHealthPending:  f.why,
 		statuspage.KindServiceFrozen:  onService("Thaw", "thaw"),
 		statuspage.KindServicePartial: all(onService("Start the Rest", "start"), f.why),
+		statuspage.KindDiskFull:       grow,
 		statuspage.KindServiceSlow:    all(f.why, logs),
 		statuspage.KindUnchecked:      all(onService("Move", "move"), f.why),
 		statuspage.KindChanging:       page("Services", "services"),

@@ -54,7 +54,7 @@ func (rr *reporter) completeService(shown *api.Service) {
 		shown.State = api.ServiceStarting
 	}
 	shown.StateName = shown.State.String()
-	shown.Replication = rr.st.Replication(r)
+	shown.Replication, shown.Disks = rr.st.Replication(r), rr.disksOf(shown)
 	shown.Suspects, shown.NeverRanOn = rr.suspectsOf(r), rr.neverRanOn(r)
 	tree := rr.conf.tree[shown.Name]
 	shown.Application = tree.HasApplication()

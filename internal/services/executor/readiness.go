@@ -29,6 +29,8 @@ type readinessTracker struct {
 	own state.Readiness
 	// neverRan is the last NeverRan event.
 	neverRan NeverRan
+	// disks are those of the last check.
+	disks []api.ServiceDisk
 }
 
 // ReadinessChecked is the result of the daemon's check whether this node could start the services that it may have to
@@ -96,7 +98,7 @@ func (rt *readinessTracker) takeCheck(ev ReadinessChecked) {
 	next := state.NewReadiness(all)
 	next.Checking, next.ResetDue = ev.Checking, rt.own.ResetDue
 	next.SetFirewall(ev.Firewall)
-	next.Inventories = ev.Inventories
+	next.Inventories, rt.disks = ev.Inventories, state.SortDisks(ev.Disks)
 	for _, x := range next.Shortfalls {
 		if x.Text != "" && !slices.Contains(rt.own.Of(x.Service), x) { // Log each shortfall only when it is new.
 			rt.log(platform.LevelWarning, x.Service, "%s", x.On(rt.opt.Name))
@@ -128,6 +130,7 @@ func (rt *readinessTracker) send() {
 	}
 	rt.own.Outages = rt.lastingOutages()
 	rt.own.SetNeverRan(rt.neverRan, rt.st.Version)
+	rt.own.SetDisks(rt.disks, rt.st.Version)
 	me := rt.me()
 	if me == nil || !me.Member {
 		return

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/agents"
+	"github.com/haobox/haobox/internal/services/agents/storage"
 	"github.com/haobox/haobox/internal/services/rivals"
 	"github.com/haobox/haobox/platform"
 )
@@ -153,6 +154,11 @@ func (w *Watch) recall(s *watched, k check, programs string, run func() string) 
 	keep := k.keep()
 	if keep == 0 {
 		return run()
+	}
+	if k.resource.Traits().SharedDisk { // A rescan of the disk counts at once.
+		for _, f := range storage.OnDisks(k.resource) {
+			files += fmt.Sprint(";", f.DeviceSize(w.node.Env))
+		}
 	}
 	now, last := w.node.Env.Clock.Now(), s.results[k]
 	if last.stamp == programs+files && now.Before(last.until) {

@@ -32,6 +32,9 @@ type Readiness struct {
 	// NeverRan has the full names of the services that have never worked on this node, sorted. No decision of the
 	// state depends on it.
 	NeverRan []string `cbor:"5,keyasint,omitempty" since:"9"`
+	// Disks are the file systems of services that the node has mounted, sorted by their services. No decision of the
+	// state depends on them.
+	Disks []api.ServiceDisk `cbor:"6,keyasint,omitempty" since:"10"`
 }
 
 // describedShortfalls is how many shortfalls of a node keep their texts. Our choice: more than fit on a screen. A
@@ -75,6 +78,36 @@ func (x *Readiness) SetNeverRan(services []string, version uint8) {
 	}
 }
 
+const (
+	// maxDisks is how many disks a node reports on. Our choice: they take less than 256 KiB.
+	maxDisks = 2000
+	// disksVersion is the first version of the protocol that has Readiness.Disks.
+	disksVersion = 10
+)
+
+// SortDisks returns disks in the form in which they arrive at the other nodes.
+func SortDisks(disks []api.ServiceDisk) []api.ServiceDisk {
+	all := slices.Clone(disks[:min(len(disks), maxDisks)])
+	slices.SortStableFunc(all, func(a, b api.ServiceDisk) int { return strings.Compare(a.Service, b.Service) })
+	for i := range all {
+		all[i].Dir = OneLine(all[i].Dir)
+	}
+	return all
+}
+
+// SetDisks sets Disks to a result of SortDisks, if a version of the protocol has them.
+func (x *Readiness) SetDisks(disks []api.ServiceDisk, version uint8) {
+	x.Disks = nil
+	if version >= disksVersion {
+		x.Disks = disks
+	}
+}
+
+// DisksOf returns the disks of a service.
+func (x Readiness) DisksOf(service string) []api.ServiceDisk {
+	return ofService(x.Disks, service, func(d api.ServiceDisk) string { return d.Service })
+}
+
 // Equal reports whether two results say the same.
 func (x Readiness) Equal(y Readiness) bool {
 	switch {
@@ -85,19 +118,24 @@ func (x Readiness) Equal(y Readiness) bool {
 	case !slices.Equal(x.Shortfalls, y.Shortfalls), !slices.Equal(x.Outages, y.Outages):
 		return false
 	}
-	return slices.Equal(x.NeverRan, y.NeverRan)
+	return slices.Equal(x.NeverRan, y.NeverRan) && slices.Equal(x.Disks, y.Disks)
 }
 
 // Of returns the shortfalls that name a service. With "" it returns those that affect all services.
 func (x Readiness) Of(service string) []api.Shortfall {
-	first, _ := slices.BinarySearchFunc(x.Shortfalls, service, func(s api.Shortfall, name string) int {
-		return strings.Compare(s.Service, name)
+	return ofService(x.Shortfalls, service, func(s api.Shortfall) string { return s.Service })
+}
+
+// ofService returns the elements of one service, from a list that is sorted by the services.
+func ofService[T any](all []T, service string, serviceOf func(T) string) []T {
+	first, _ := slices.BinarySearchFunc(all, service, func(x T, name string) int {
+		return strings.Compare(serviceOf(x), name)
 	})
 	end := first
-	for end < len(x.Shortfalls) && x.Shortfalls[end].Service == service {
+	for end < len(all) && serviceOf(all[end]) == service {
 		end++
 	}
-	return x.Shortfalls[first:end:end]
+	return all[first:end:end]
 }
 
 // affecting returns all shortfalls that affect a service.

@@ -8,6 +8,7 @@ import "errors"
 const (
 	// Version is the newest version that this release knows. Version 9 is that of release 0.4. Version 10 adds:
 	//   - when a failed stop has a node fenced: for a server that hangs, but not while a person is at work;
+	//   - the sizes of the disks that a node has mounted, and how full they are;
 	//   - a stop by hand that only a change of the members ends;
 	//   - one move of a server that answers only with errors;
 	//   - a service that keeps its record when it is renamed.

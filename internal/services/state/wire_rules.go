@@ -46,6 +46,7 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]ServicePolicy](maxServices), codec.MaxLen[[]api.Shortfall](maxServices),
 		codec.MaxLen[SuccessorMsg](maxServices), codec.MaxLen[ReleaseMsg](maxServices),
 		codec.MaxLen[[]api.FirewallPort](maxFirewallPorts), codec.MaxLen[[]api.Inventory](maxServices),
+		codec.MaxLen[[]api.ServiceDisk](maxDisks),
 
 		codec.MaxLen[[]record.Pending](maxQueue), codec.MaxLen[[]Decision](MaxHistory),
 		codec.MaxLen[[]*dampening](maxAttributes), codec.MaxLen[[]api.AttributeChange](maxAttributes),

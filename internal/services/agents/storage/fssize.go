@@ -23,8 +23,8 @@ func OnDisks(top *resource.Node) (all []FileSystem) {
 			return
 		}
 		f := FileSystem{Type: x.Resource.Rule.Type, Params: map[string]string{}}
-		for _, name := range []string{"name", "device", "mountpoint"} { // The options may have a password.
-			f.Params[name] = x.Get(name)
+		for _, v := range x.Values() {
+			f.Params[v.Name] = v.Value
 		}
 		all = append(all, f)
 	})

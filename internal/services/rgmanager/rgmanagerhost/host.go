@@ -235,6 +235,7 @@ func (h *daemonHost) refresh() {
 	h.keepMetricsPort()
 	h.checkNewPorts()
 	h.checkNewInventories()
+	h.checkNewDisks()
 	h.checkReset()
 	if h.unsaved != nil {
 		h.saveServices(h.unsaved)

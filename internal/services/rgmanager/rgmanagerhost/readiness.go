@@ -44,8 +44,9 @@ type readinessWatch struct {
 	// ports are those of the last check, and firewall is what it has found.
 	ports    []executor.ServicePort
 	firewall api.Firewall
-	// inventory outlasts a change of the configuration.
+	// inventory and disks outlast a change of the configuration.
 	inventory inventoryWatch
+	disks     diskWatch
 	// checking says that a check is under way. Only one is at a time.
 	checking bool
 	// stopTimer cancels the next periodic check. It is never nil.
@@ -84,7 +85,7 @@ func (h *daemonHost) checkReadiness() {
 	}
 	ports := h.Core().PortsToCheck()
 	r.conf, r.ports, r.checking = conf, ports, true
-	takeInventories := h.prepareInventories(conf)
+	takeInventories, checkDisks := h.prepareInventories(conf), h.prepareDisks(conf)
 	go func() {
 		if watch == nil {
 			node := h.preflightNode(conf, name, h.quietRunner())
@@ -112,17 +113,18 @@ func (h *daemonHost) checkReadiness() {
 				found = append(found, x)
 			}
 		}
-		h.d.Loop.Post(func() {
-			result := executor.ReadinessChecked{Shortfalls: found, Firewall: firewall, Inventories: inventories.Report}
-			h.finishReadinessCheck(watch, result, stillWriting)
-		})
+		disks := checkDisks(found)
+		result := executor.ReadinessChecked{
+			Shortfalls: disks.shortfalls, Firewall: firewall, Inventories: inventories.Report, Disks: disks.mounted,
+		}
+		h.d.Loop.Post(func() { h.finishReadinessCheck(watch, result, stillWriting || disks.unfinished) })
 	}()
 }
 
-// finishReadinessCheck schedules the next check, and gives the result to the core. It runs in the loop. stillWriting
-// says that the test write of the state has not returned yet.
+// finishReadinessCheck schedules the next check, and gives the result to the core. It runs in the loop. waiting
+// says that the test write of the state, or the measurement of a disk, has not returned yet.
 func (h *daemonHost) finishReadinessCheck(
-	watch *preflight.Watch, result executor.ReadinessChecked, stillWriting bool,
+	watch *preflight.Watch, result executor.ReadinessChecked, waiting bool,
 ) {
 	r, firewall := &h.readiness, result.Firewall
 	if firewall.Fault != "" && firewall.Fault != r.firewall.Fault {
@@ -132,7 +134,7 @@ func (h *daemonHost) finishReadinessCheck(
 	pause := readinessEvery
 	// The core also remembers the shortfalls of services that this check had to leave out.
 	lacksSomething := len(result.Shortfalls) > 0 || h.Core().Lacks()
-	unfinished := stillWriting || firewall.Fault != ""
+	unfinished := waiting || firewall.Fault != ""
 	if lacksSomething || unfinished {
 		pause = readinessAfterFinding
 	}

@@ -59,6 +59,7 @@ func (h *daemonHost) registerRoutes() {
 	h.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(h.rivals))
 	h.d.HandleFunc("POST /v1/trial", unixhttp.Take(h.servePreflight))
 	h.d.HandleFunc("POST /v1/trial/health", unixhttp.Take(h.serveHealthChecks))
+	h.d.HandleFunc("POST /v1/disks/measure", unixhttp.Take(h.measureDisks))
 	h.d.HandleFunc("GET /v1/weight", h.weight)
 	h.d.HandleFunc("GET /v1/changes", h.changes)
 	h.d.HandleFunc("GET /v1/metrics", h.serveMetrics)
