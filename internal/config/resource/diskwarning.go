@@ -23,3 +23,9 @@ func ParseDiskWarning(text string) (percent uint8, err error) {
 	}
 	return uint8(n), nil
 }
+
+// DiskWarning returns the percentage in AttrDiskWarning of a node at the top of the tree.
+func (n *Node) DiskWarning() uint8 {
+	percent, _ := ParseDiskWarning(n.Get(AttrDiskWarning)) // The validator reports it.
+	return percent
+}

@@ -41,9 +41,8 @@ type Disk struct {
 // DisksOf returns the disks of all services. Those of one service follow each other.
 func DisksOf(set *resource.Set) (all []Disk) {
 	for _, top := range set.Tree {
-		warning, _ := resource.ParseDiskWarning(top.Get(resource.AttrDiskWarning)) // The validator reports it.
 		for _, f := range storage.OnDisks(top) {
-			all = append(all, Disk{FileSystem: f, Service: top.ID(), Warning: warning})
+			all = append(all, Disk{FileSystem: f, Service: top.ID(), Warning: top.DiskWarning()})
 		}
 	}
 	return all
