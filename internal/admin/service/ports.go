@@ -33,7 +33,7 @@ type patience struct {
 
 // awaitPorts waits until the cluster knows the TCP ports of a service that has just started. top is the root of its
 // resource tree. A server that has no port yet gets the grace period of its health check, unless it has done without
-// one for that long before. It is an error if the service fails meanwhile, but not if it never listens.
+// one before. It is an error if the service fails meanwhile, but not if it never listens.
 func (o Operator) awaitPorts(ctx context.Context, top *resource.Node, server observer, p patience) error {
 	st, started, err := o.serviceStatus(ctx, top.ID())
 	if err != nil || !expectsPorts(top, started) {
@@ -43,8 +43,7 @@ func (o Operator) awaitPorts(ctx context.Context, top *resource.Node, server obs
 	node := firstOwner(started)
 	// cluster.conf names no ports to open, and the user has not declined to open any.
 	mayBeBlocked := isServer(top) && hasFirewalld(st) && !o.NoFirewall && top.OpenPorts() == nil
-	before := p.before.of(node)
-	needsNone := before.Running && len(before.Ports) == 0 && before.Age > grace
+	needsNone := p.before.of(node).NeedsNoPort(grace)
 	w := portWait{grace: grace, server: isServer(top), patient: p.forSlowServer && !needsNone}
 	w.needsTCP = mayBeBlocked && top.Addresses() != nil
 	told := false

@@ -56,6 +56,8 @@ type Footprint struct {
 	// Running says that the server has a process, and Age is that of the oldest one.
 	Running bool          `json:"running,omitempty"`
 	Age     time.Duration `json:"age,omitempty"`
+	// CPU is the processor time that its processes have used.
+	CPU time.Duration `json:"cpu,omitempty"`
 	// Ports leave out the ephemeral ones.
 	Ports []Port `json:"ports,omitempty"`
 	// Files are open for writing below the mount points of the service, and Outside are the other such files.
@@ -85,6 +87,14 @@ func (f Footprint) data() []File {
 
 // HasData reports whether the server keeps a data file open.
 func (f Footprint) HasData() bool { return len(f.data()) > 0 }
+
+// NeedsNoPort reports whether the server runs without a port, and is not just starting: it is older than its grace
+// period, or has been all but idle.
+func (f Footprint) NeedsNoPort(grace time.Duration) bool {
+	const idleShare = 50 // Our choice: a start takes far more than 2% of a processor, even on a busy node.
+	starting := f.Age <= grace && f.CPU > f.Age/idleShare
+	return f.Running && len(f.Ports) == 0 && !starting
+}
 
 // uses reports whether the server has a file open, or one below that folder.
 func (f Footprint) uses(name string) bool {

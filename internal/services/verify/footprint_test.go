@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/internal/api"
 )
@@ -111,6 +112,25 @@ func TestFootprint_Awaits(t *testing.T) {
 	} {
 		if got := want.Awaits(run(seen)); got != awaited {
 			t.Errorf("%s: got %q, want %q", seen, got, awaited)
+		}
+	}
+}
+
+func TestFootprint_NeedsNoPort(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		name string
+		f    Footprint
+		want bool
+	}{
+		{"not running", Footprint{}, false},
+		{"starting", Footprint{Running: true, Age: 10 * time.Second, CPU: time.Second}, false},
+		{"idle", Footprint{Running: true, Age: 10 * time.Second}, true},
+		{"a busy worker", Footprint{Running: true, Age: time.Hour, CPU: time.Hour}, true},
+		{"listening", Footprint{Running: true, Age: time.Hour, Ports: []Port{{Number: 80}}}, false},
+	} {
+		if got := c.f.NeedsNoPort(time.Minute); got != c.want {
+			t.Errorf("%s: got %t", c.name, got)
 		}
 	}
 }

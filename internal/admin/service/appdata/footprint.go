@@ -77,7 +77,7 @@ func (n Node) sample(ctx context.Context, in FootprintRequest) (f verify.Footpri
 		return f, err
 	}
 	f.Host, _, _ = strings.Cut(host, ".")
-	f.Running, f.Age, f.Ports = held.Processes != nil, held.Age, n.fixedPorts(held)
+	f.Running, f.Age, f.CPU, f.Ports = held.Processes != nil, held.Age, held.CPU, n.fixedPorts(held)
 	started := n.Env.Clock.Now().Add(-held.Age)
 	open := map[string]bool{}
 	for _, pid := range held.Processes {

@@ -22,8 +22,8 @@ const tick = 10 * time.Millisecond
 // Holdings are what some resources have on this node.
 type Holdings struct {
 	Processes []int
-	// Age is that of the oldest process.
-	Age time.Duration
+	// Age is that of the oldest process, and CPU the processor time that all have used.
+	Age, CPU time.Duration
 	// TCP and UDP are the addresses at which they wait for clients.
 	TCP, UDP []netip.AddrPort
 }
@@ -46,7 +46,8 @@ func (p *Prober) Holdings(ctx context.Context, resources []Resource) (h Holdings
 			continue
 		}
 		pid, _ := strconv.Atoi(name) // pids returns only numbers.
-		h.Processes, h.Age = append(h.Processes, pid), max(h.Age, id.age())
+		age, cpu := id.times()
+		h.Processes, h.Age, h.CPU = append(h.Processes, pid), max(h.Age, age), h.CPU+cpu
 		for _, fd := range proc.names(name + "/fd") {
 			target, err := os.Readlink("/proc/" + name + "/fd/" + fd)
 			proc.note(err)
@@ -68,17 +69,20 @@ func (p *Prober) Holdings(ctx context.Context, resources []Resource) (h Holdings
 	return h, cmp.Or(tcpErr, udpErr, proc.shortage)
 }
 
-// age returns for how long the process has been running, or 0 if it has gone.
-func (p identity) age() time.Duration {
-	const startTime = 19 // It is the 22nd field of proc_pid_stat(5), and the name is the second.
+// times returns for how long the process has existed, and its processor time. Both are 0 if it has gone.
+func (p identity) times() (age, cpu time.Duration) {
+	const userTime, systemTime, startTime = 11, 12, 19 // These fields of proc_pid_stat(5) count from after the name.
 	stat := p("stat")
 	fields := strings.Fields(stat[strings.LastIndex(stat, ")")+1:])
 	var now unix.Timespec
 	if len(fields) <= startTime || unix.ClockGettime(unix.CLOCK_BOOTTIME, &now) != nil {
-		return 0
+		return 0, 0
 	}
-	started, _ := strconv.ParseInt(fields[startTime], 10, 64) // The kernel writes a number.
-	return time.Duration(now.Nano()) - time.Duration(started)*tick
+	field := func(i int) time.Duration {
+		ticks, _ := strconv.ParseInt(fields[i], 10, 64) // The kernel writes a number.
+		return time.Duration(ticks) * tick
+	}
+	return time.Duration(now.Nano()) - field(startTime), field(userTime) + field(systemTime)
 }
 
 // HasBacklog reports whether a connection to one of some TCP ports waits to be accepted.
