@@ -190,6 +190,7 @@ func (u *user) addServiceAtOnce() {
 	u.examine("Service with its availability")
 	u.click("Edit", "Cancel", "Add Resource")
 	u.shell("CNODE1", "haobox service remove extra --yes")
+	u.careForService("CNODE1")
 	u.click("Status")
 }
 
