@@ -21,6 +21,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
@@ -79,6 +81,16 @@ func (b *drillResults) put(r api.DrillResult) {
 	b.merge([]drillEntry{e})
 }
 
+// copyTo gives renamed services the results that they have under their old names.
+func (b *drillResults) copyTo(renames resource.Renames) {
+	for _, e := range slices.Clone(b.Entries) {
+		if to := renames["service:"+e.Service]; to != "" && !e.Forgotten {
+			e.Service = strings.TrimPrefix(to, "service:")
+			b.put(e.DrillResult)
+		}
+	}
+}
+
 // forget drops the results of some services, and reports whether there were any.
 func (b *drillResults) forget(drop func(service string) bool) (changed bool) {
 	for i := range b.Entries {
@@ -98,13 +110,15 @@ type drillKeeper struct {
 	// mu guards the fields below.
 	mu     sync.Mutex
 	latest drillResults
+	// conf is the configuration whose names the results have.
+	conf *config.Config
 	// group is nil until Join has returned, and stays nil if that fails.
 	group cluster.Group
 }
 
 // KeepDrills serves the results of drills, and exchanges them with each node that joins.
 func (d *Daemon) KeepDrills(e cluster.Engine) {
-	k := &drillKeeper{d: d, latest: drillResults{Cluster: d.Conf().Name}}
+	k := &drillKeeper{d: d, conf: d.Conf(), latest: drillResults{Cluster: d.Conf().Name}}
 	text, err := d.Env.FS.ReadFile(DrillFile)
 	if err == nil {
 		_, err = k.mergeJSON(text)
@@ -184,13 +198,17 @@ func (k *drillKeeper) saveOrWarn() {
 	}
 }
 
-// dropRemoved keeps a new service from inheriting the results of an old one with the same name.
+// dropRemoved keeps a new service from inheriting the results of an old one with the same name. A renamed service
+// keeps its results.
 func (k *drillKeeper) dropRemoved(conf *config.Config) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	old := k.conf
+	k.conf = conf
 	if len(k.latest.Entries) == 0 {
 		return
 	}
+	k.latest.copyTo(confchange.Renames(old, conf))
 	present := map[string]bool{}
 	for _, n := range conf.Outline().Tree {
 		present[strings.TrimPrefix(n.ID(), "service:")] = true
