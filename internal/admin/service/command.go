@@ -331,7 +331,8 @@ func longForm(e *xmldoc.Element) []Setting {
 	attrs := slices.Clone(e.Attrs)
 	if i := slices.IndexFunc(attrs, func(a xmldoc.Attr) bool { return a.Name == "ref" }); i >= 0 {
 		settings := []Setting{{"resource", e.Name + ",ref=" + e.Get("ref")}}
-		if attrs[i].Name = primaryOf(e.Name); len(attrs) > 1 {
+		attrs[i].Name = primaryOf(e.Name)
+		if len(attrs) > 1 {
 			settings = append(settings, resourceSetting(e.Name, attrs))
 		}
 		return settings

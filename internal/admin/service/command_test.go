@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
@@ -54,6 +55,7 @@ func someSettings(t *rapid.T) (all []Setting) {
 	forms := []Setting{
 		{"ip", "10.0.0.#/24"}, {"ip", "2001:db8::#"}, {"lvm", "vg#"}, {"lvm", "vg#/lv"}, {"unit", "u#"},
 		{"unit", "u@#.service"}, {"fs", "/dev/d#:/srv/?"}, {"fs", "LABEL=?:/srv/#"}, {"fs", "nas:/?:/mnt/#"},
+		{"fs", "/dev/one:/var/?"}, {"fs", "/dev/one:/etc/app#"},
 		{"script", "/etc/init.d/?"}, {"promote", "db"}, {"resource", "fs,options=noatime,uid=#"},
 		{"resource", "fs,force_unmount="}, {"resource", "ip,address=10.0.1.#,monitor_link=0"},
 		{"resource", "ocf,name=?,agent=x:y,options=?,extra=?"}, {"resource", "systemd,name=?,unit=v#"},
@@ -128,6 +130,11 @@ func TestCommand(t *testing.T) {
 			`<healthcheck url="http://:80/"/>`),
 			add + `--ip 10.0.0.5/24 --fs 'LABEL=a b:/srv/a&b' --resource 'fs,mountpoint=/srv/a&b,options=noatime' ` +
 				"--unit nginx --health http://:80/\n"},
+		"several directories on one disk": {shop(
+			`<fs name="shop" device="/dev/a" mountpoint="/a" force_unmount="1" subdir="` +
+				resource.DefaultSubdir("/a") + `"/><fs name="shop-2" device="/dev/a" mountpoint="/etc/b" ` +
+				`force_unmount="1" subdir="` + resource.DefaultSubdir("/etc/b") + `"/>`),
+			add + "--fs /dev/a:/a --fs /dev/a:/etc/b --health none\n"},
 		"a file of RHEL 6 gets no new defaults": {`<resources><script name="s" file="/s"/></resources>` +
 			`<service name="shop"><script ref="s"/></service>`,
 			add + "--script /s --health none hardrecovery= stop_timeout=\n"},
