@@ -14,6 +14,7 @@ func (u *user) careForService(node string) {
 	u.fill("New Name", "papers")
 	u.click("Rename")
 	u.see("files is now called papers")
+	u.click("papers")
 	u.examine("Service with the card Change")
 	u.click("Show as a Command")
 	u.see("haobox service add papers --ip 172.17.16.10/24")

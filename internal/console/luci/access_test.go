@@ -86,7 +86,7 @@ var accessTable = []struct{ request, who, form string }{
 	{"GET c/rename-service?name=web", editors, ""},
 	{"GET c/take-out?name=web", editors, ""},
 	{"GET c/service-command?name=web", editors, ""},
-	{"GET c/grow-disk?name=web", editors, "-"}, // see TestServiceCare_Grow
+	{"GET c/grow-disk?name=web", editors, ""},
 	{"GET c/secret", editors, ""},
 	{"GET c/review", editors, ""},
 	{"GET c/add-nodes", "members " + owners, ""},

@@ -159,7 +159,8 @@ func (r servicePages) renamePage() error {
 		return r.show(p)
 	}
 	in := service.Renaming{Name: c.target(), NewName: p.Form.Sections[0].Fields[0].Value, ChangeOptions: reasonOf(p)}
-	return submit(c, p, service.Rename, in, r.scope.link("services", in.NewName).Href, func(service.Result) []string {
+	// The list follows the cluster. The page of the new name would be missing until luci has read the new file.
+	return submit(c, p, service.Rename, in, r.scope.url("services"), func(service.Result) []string {
 		return []string{"Service " + c.name + " is now called " + in.NewName + "."}
 	})
 }
@@ -172,7 +173,8 @@ func (r servicePages) growPage() error {
 	}
 	dirs := r.mountPoints(c.elem)
 	if dirs == nil {
-		return errNotFound
+		return r.show(&page{Title: "Grow a Disk of " + c.name, Tab: "services",
+			Notices: []notice{{idle, "It has no file system on a disk of its own."}}})
 	}
 	p := c.page("Grow a Disk of "+c.name, "Enlarge the disk first. All nodes then read its new size, and the file "+
 		"system grows while the service keeps running.", "Grow",
@@ -203,11 +205,15 @@ func (r servicePages) takeOutPage() error {
 	}
 	p := c.page("Take "+c.name+" Out of the Cluster", "The service stops, and the cluster no longer manages it.",
 		"Take Out", field{Name: "data-to", Label: "Copy Its Data to", Options: nodes,
-			Help: "That node gets the files of the shared disks on its own disk, in the same directories."})
+			Help: "That node gets the files of the shared disks on its own disk, in the same directories."},
+		field{Name: "force", Label: "Force the Change", Kind: checkbox, Advanced: true,
+			Help: "Go on even if a node is offline, or the service cannot be stopped."})
 	if !r.readForm(p.Form) {
 		return r.show(p)
 	}
-	in := service.Removal{Name: c.target(), DataTo: p.Form.Sections[0].Fields[0].Value, ChangeOptions: reasonOf(p)}
+	typed := p.Form.Sections[0]
+	in := service.Removal{Name: c.target(), DataTo: typed.get("data-to").Value, ChangeOptions: reasonOf(p)}
+	in.Force = typed.get("force").on()
 	return submit(c, p, service.Remove, in, r.scope.url("services"), func(out service.Result) []string {
 		return withNotes("Service "+out.Name+" has been taken out of the cluster.", out)
 	})

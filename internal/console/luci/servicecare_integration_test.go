@@ -27,7 +27,8 @@ func TestServiceCare(t *testing.T) {
 	b.fill("Script", "/etc/init.d/more").click("Add").sees("shop has been changed")
 
 	b.click("Rename").fill("New Name", "web").click("Rename").sees("'web' already")
-	b.fill("New Name", "store").click("Rename").sees("shop is now called store", "it was called service:shop")
+	b.fill("New Name", "store").click("Rename").sees("shop is now called store")
+	b.open("/cluster/c/services/store").awaits("it was called service:shop")
 	if got := must(c.user("ann")).Clusters["c"]; !slices.Equal(got, []access.Permission{access.RunService("store")}) {
 		t.Errorf("after the rename, ann has %v", got)
 	}
@@ -35,10 +36,9 @@ func TestServiceCare(t *testing.T) {
 	command := strings.TrimSpace(n.Run("haobox", "service", "show", "store", "--command"))
 	b.click("Show as a Command").sees(command, "--script /etc/init.d/db --script /etc/init.d/more")
 
-	// It has no disk, so the node refuses to copy its data.
-	b.click("Back to store").click("Take Out").fill("Copy Its Data to", "n2").click("Take Out").
-		sees("Copy Its Data to", "!and remove it?")
-	b.fill("Copy Its Data to", "None: it stays on the shared disks").click("Take Out").sees("and remove it?")
+	b.click("Back to store").click("Take Out").click("Take Out").sees("Its data stays on the disks")
+	b.click("Cancel").click("Take Out").fill("Copy Its Data to", "n1").click("Take Out").
+		sees("Before You Confirm", "!Its data stays on the disks")
 	n.has(t, `name="store"`)
 	b.click("Take Out").sees("store has been taken out")
 	n.has(t, "!store")
