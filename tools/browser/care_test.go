@@ -5,7 +5,8 @@ package browser
 // careForService uses the card Change of a new service, in the cluster that is open and has the node.
 func (u *user) careForService(node string) {
 	// The demo has no disks, so this service never starts.
-	u.shell(node, "haobox service add files --fs /dev/files:/srv/files autostart=0 --health none --force --yes")
+	u.shell(node, "haobox service add files --fs /dev/files:/srv/files --health none --force --yes; "+
+		"haobox service stop files")
 	u.click("Services", "files", "Add a Part")
 	u.fill("IP Address", "172.17.16.10/24")
 	u.click("Add")
@@ -14,7 +15,7 @@ func (u *user) careForService(node string) {
 	u.fill("New Name", "papers")
 	u.click("Rename")
 	u.see("files is now called papers")
-	u.click("papers")
+	u.click("Services", "papers")
 	u.examine("Service with the card Change")
 	u.click("Show as a Command")
 	u.see("haobox service add papers --ip 172.17.16.10/24")

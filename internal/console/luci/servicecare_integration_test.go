@@ -36,9 +36,10 @@ func TestServiceCare(t *testing.T) {
 	command := strings.TrimSpace(n.Run("haobox", "service", "show", "store", "--command"))
 	b.click("Show as a Command").sees(command, "--script /etc/init.d/db --script /etc/init.d/more")
 
-	b.click("Back to store").click("Take Out").click("Take Out").sees("Its data stays on the disks")
-	b.click("Cancel").click("Take Out").fill("Copy Its Data to", "n1").click("Take Out").
-		sees("Before You Confirm", "!Its data stays on the disks")
+	// These nodes have no systemd, so none can take the service.
+	b.click("Back to store").click("Take Out").fill("Copy Its Data to", "n1").click("Take Out").
+		sees("n1 cannot take store")
+	b.open("/cluster/c/take-out?name=store").click("Take Out").sees("Its data stays on the disks")
 	n.has(t, `name="store"`)
 	b.click("Take Out").sees("store has been taken out")
 	n.has(t, "!store")
