@@ -5,7 +5,7 @@ package browser
 // careForService uses the card Change of a new service, in the cluster that is open and has the node.
 func (u *user) careForService(node string) {
 	// The demo has no disks, so this service never starts.
-	u.shell(node, "haobox service add files --fs /dev/files:/srv/files --health none --force --yes; "+
+	u.shell(node, "haobox service add files --fs /dev/files:/srv/files --health none --force --yes || "+
 		"haobox service stop files")
 	u.click("Services", "files", "Add a Part")
 	u.fill("IP Address", "172.17.16.10/24")
