@@ -52,6 +52,10 @@ func storageLeftBehind(e *xmldoc.Element) string {
 	switch e.Name {
 	case "lvm":
 		return "the volume group " + e.Get("vg_name") + " stays inactive; lvm.sh(8) says how to take it back"
+	case "fs":
+		if subdir := e.Get("subdir"); subdir != "" {
+			source += " (in .haobox-dirs/" + subdir + ")"
+		}
 	case "netfs":
 		source, unmounted = e.Get("host")+":"+e.Get("export"), !resource.IsYes(e.Get("no_unmount"))
 	case "clusterfs":

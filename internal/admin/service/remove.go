@@ -116,11 +116,20 @@ func (o Operator) stopForRemoval(ctx context.Context, ids []string) (unclean boo
 // the status before, and returns err with the errors of those starts.
 func (o Operator) startAgain(ctx context.Context, before *api.Status, stopped []string, err error) error {
 	for _, id := range slices.Backward(stopped) {
-		if before.Summary(id).State.Running() {
-			o.Progress("starting " + shortName(id) + " again")
-			_, failure := o.bringUp(context.WithoutCancel(ctx), id)
-			err = errors.Join(err, failure)
+		was := before.Summary(id)
+		if !was.State.Running() {
+			continue
 		}
+		o.Progress("starting " + shortName(id) + " again")
+		request := api.Request{Service: id, Action: "enable", ByDomain: true}
+		if before.Instances(id) == nil && len(stopped) == 1 { // It goes back to its node, if that is still possible.
+			request.Target, request.Lenient, request.ByDomain = was.Owner, true, false
+		}
+		failure := o.request(context.WithoutCancel(ctx), request)
+		if failure == nil {
+			_, failure = o.proveRunning(context.WithoutCancel(ctx), id, anyNode, didChange)
+		}
+		err = errors.Join(err, failure)
 	}
 	return err
 }

@@ -266,6 +266,9 @@ func (w *watch) assessExpected(
 			waits = "starting " + v.Name
 			w.verifier.Forget(s.Name)
 			request := api.Request{Service: s.Name, Action: action, ByDomain: action == "enable"}
+			if disabledByChange(e, st, s) { // After a failed copy, only that node has the files of the new directory.
+				request.Target, request.Lenient, request.ByDomain = s.LastOwner, true, false
+			}
 			found.requests = append(found.requests, request)
 		case v.State == verify.Down && found.verdict.Down == "": // This verdict counts once nothing else is awaited.
 			found.verdict.Down, found.verdict.Reason = v.Name, v.Cause

@@ -71,7 +71,12 @@ func (n Node) Copy(ctx context.Context, in CopyRequest) ([]string, error) {
 	var notes []string
 	err := n.whileHeld(ctx, in.Hold, func(ctx context.Context) (err error) {
 		if in.OnlySplit {
-			return in.Visit(ctx, n.Env, machine(), storage.Write, in.split)
+			err := in.Visit(ctx, n.Env, machine(), storage.Write, in.split)
+			if err == nil {
+				notes = []string{fmt.Sprintf("the files at the root of %s are now in its directory %s; "+
+					"the service finds them where it did", in.Source(), storage.DiskRoot("").Dir(in.First))}
+			}
+			return err
 		}
 		notes, err = n.copyToDisk(ctx, in)
 		return err
