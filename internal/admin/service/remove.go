@@ -121,14 +121,10 @@ func (o Operator) startAgain(ctx context.Context, before *api.Status, stopped []
 			continue
 		}
 		o.Progress("starting " + shortName(id) + " again")
-		request := api.Request{Service: id, Action: "enable", ByDomain: true}
-		if before.Instances(id) == nil && len(stopped) == 1 { // It goes back to its node, if that is still possible.
-			request.Target, request.Lenient, request.ByDomain = was.Owner, true, false
+		if before.Instances(id) == nil && len(stopped) == 1 {
+			_ = o.enable(context.WithoutCancel(ctx), id, was.Owner) // If that node is lost, bringUp finds another.
 		}
-		failure := o.request(context.WithoutCancel(ctx), request)
-		if failure == nil {
-			_, failure = o.proveRunning(context.WithoutCancel(ctx), id, anyNode, didChange)
-		}
+		_, failure := o.bringUp(context.WithoutCancel(ctx), id)
 		err = errors.Join(err, failure)
 	}
 	return err

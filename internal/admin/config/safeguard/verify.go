@@ -266,8 +266,10 @@ func (w *watch) assessExpected(
 			waits = "starting " + v.Name
 			w.verifier.Forget(s.Name)
 			request := api.Request{Service: s.Name, Action: action, ByDomain: action == "enable"}
-			if disabledByChange(e, st, s) { // After a failed copy, only that node has the files of the new directory.
-				request.Target, request.Lenient, request.ByDomain = s.LastOwner, true, false
+			// After a failed copy, only its last node has the files of the new directory.
+			last := st.Node(st.NodeName(s.LastOwner))
+			if disabledByChange(e, st, s) && last != nil && last.RGManager && !last.Standby {
+				request.Target, request.ByDomain = last.ID, false
 			}
 			found.requests = append(found.requests, request)
 		case v.State == verify.Down && found.verdict.Down == "": // This verdict counts once nothing else is awaited.
