@@ -43,12 +43,13 @@ func outcome(t *testing.T, cmd platform.Cmd) string {
 	return fmt.Sprintf("exit %d, signal %d, error %v, output %q", res.ExitCode, res.Signal, err, &out)
 }
 
-// TestLauncher_MakesNoDifference: a program meets the same surroundings, and its caller the same errors.
-func TestLauncher_MakesNoDifference(t *testing.T) {
+// comparedPrograms show the surroundings that a program meets, and the errors that its caller gets.
+func comparedPrograms(t *testing.T) map[string]platform.Cmd {
 	script := func(text string, args ...string) platform.Cmd {
 		return platform.Cmd{Path: "sh", Args: append([]string{"name", "-c", text}, args...)}
 	}
-	for name, cmd := range map[string]platform.Cmd{
+	return map[string]platform.Cmd{
+		"empty words":     script(`printf "[%s]" "$@"; echo error >&2; exit 7`, "", "a b", ""),
 		"arguments":       script(`tr '\0' , </proc/$$/cmdline; exit 7`, "", "a b", strings.Repeat("x", 70000), ""),
 		"environment":     {Path: "env", Env: []string{"B=1", "A="}},
 		"no environment":  {Path: "env", Env: []string{}},
@@ -66,7 +67,12 @@ func TestLauncher_MakesNoDifference(t *testing.T) {
 		"no path":         {},
 		"not in PATH":     {Path: "missing-program"},
 		"no directory":    {Path: "/bin/sh", Dir: "/missing"},
-	} {
+	}
+}
+
+// TestLauncher_MakesNoDifference: a program meets the same surroundings, and its caller the same errors.
+func TestLauncher_MakesNoDifference(t *testing.T) {
+	for name, cmd := range comparedPrograms(t) {
 		t.Run(name, func(t *testing.T) {
 			direct := outcome(t, cmd)
 			asDaemon(t, Launching{})
@@ -81,7 +87,6 @@ func TestLauncher_MakesNoDifference(t *testing.T) {
 // This process has a lease on the file, which the kernel takes away only after 45 s (fcntl(2)).
 func startHanging(t *testing.T, text string) (p platform.Process, release func()) {
 	t.Helper()
-	asDaemon(t, Launching{})
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	path := writeProgram(t, text, 0o755)
 	f, err := os.Open(path)
@@ -92,7 +97,7 @@ func startHanging(t *testing.T, text string) (p platform.Process, release func()
 	if _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
 		t.Fatal(err)
 	}
-	p, err = Runner{}.Start(t.Context(), platform.Cmd{Path: path})
+	p, err = Runner{}.Start(t.Context(), platform.Cmd{Path: path, Unprotected: true})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -109,7 +114,13 @@ func startHanging(t *testing.T, text string) (p platform.Process, release func()
 
 // TestLauncher_LoadingHangs: the daemon goes on, and later learns what became of the program.
 func TestLauncher_LoadingHangs(t *testing.T) {
+	t.Run("own", func(t *testing.T) { testLoadingHangs(t, func(t *testing.T) { asDaemon(t, Launching{}) }) })
+	t.Run("resident", func(t *testing.T) { testLoadingHangs(t, inWave) })
+}
+
+func testLoadingHangs(t *testing.T, prepare func(*testing.T)) {
 	t.Run("killed", func(t *testing.T) {
+		prepare(t)
 		p, _ := startHanging(t, "#!/bin/sh\n")
 		if err := p.Signal(os.Kill); err != nil {
 			t.Fatal(err)
@@ -119,6 +130,7 @@ func TestLauncher_LoadingHangs(t *testing.T) {
 		}
 	})
 	t.Run("fails late", func(t *testing.T) {
+		prepare(t)
 		p, release := startHanging(t, "#!/missing\n")
 		release()
 		if res, err := p.Wait(); !errors.Is(err, syscall.ENOENT) {

@@ -39,6 +39,10 @@ func TestLauncher_Score(t *testing.T) {
 			t.Errorf("%s: %s, want the score %s", tc.name, got, tc.want)
 		}
 	}
+	p, _ := startResidentChild(t.Context(), t, "grep -qx 0 "+scoreFile)
+	if res, err := p.Wait(); err != nil || !res.OK() {
+		t.Errorf("a program of a wave has another score: %+v, %v", res, err)
+	}
 	if now, _ := os.ReadFile(scoreFile); string(now) != "7\n" {
 		t.Errorf("this process has the score %q afterwards, want 7", now)
 	}
@@ -55,6 +59,11 @@ func TestLauncher_Nice(t *testing.T) {
 		if got := outcome(t, platform.Cmd{Path: "nice"}); !strings.HasSuffix(got, `"`+want+`\n"`) {
 			t.Errorf("with the nice value %d: %s, want %s", own, got, want)
 		}
+		p, _ := startResidentChild(t.Context(), t, `[ "$(nice)" = `+want+" ]")
+		if res, err := p.Wait(); err != nil || !res.OK() {
+			t.Errorf("with the nice value %d, a program of a wave has another than %s: %v", own, want, err)
+		}
+		residents.dismiss()
 	}
 }
 

@@ -5,6 +5,7 @@
 package proc
 
 import (
+	"context"
 	"errors"
 	"os"
 	"os/exec"
@@ -38,6 +39,13 @@ func HideInput(*os.File) (restore func(), ok bool) { return nil, false }
 type launch struct{}
 
 func startCommand(c *exec.Cmd, _ bool) (*launch, error) { return nil, c.Start() }
+
+// residentChild is a program of a resident launcher.
+type residentChild struct{ ownChild }
+
+func startInWave(context.Context, *exec.Cmd, platform.Cmd) *residentChild { return nil }
+
+func (*residentChild) watch(context.Context, func() error) {}
 
 func (*launch) failure() error { return nil }
 

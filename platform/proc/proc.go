@@ -125,7 +125,14 @@ func (p *process) exec(ctx context.Context, cmd platform.Cmd) (err error) {
 	}
 	// A daemon is protected from the OOM killer. A program that may leave servers running must not inherit that.
 	unprotected := cmd.Unprotected || cmd.Group != ""
-	p.launch, err = startCommand(c, unprotected)
+	resident := startInWave(ctx, c, cmd)
+	if resident == nil {
+		p.child = ownChild{c}
+		p.launch, err = startCommand(c, unprotected)
+	} else {
+		p.child = resident
+		resident.watch(ctx, p.end)
+	}
 	p.outputs.started()
 	if err != nil {
 		_ = p.outputs.close(nil) // No output can have been lost.
@@ -144,8 +151,34 @@ func credential(u *platform.Rights) *syscall.Credential {
 	return c
 }
 
+// child is the process of a program.
+type child interface {
+	pid() int
+	// exists is false once wait has seen its end.
+	exists() bool
+	// wait returns how it has ended, or nil. The error is as that of exec.Cmd.Wait.
+	wait() (*syscall.WaitStatus, error)
+}
+
+// ownChild is a child of this process.
+type ownChild struct{ *exec.Cmd }
+
+func (c ownChild) pid() int { return c.Process.Pid }
+
+func (c ownChild) exists() bool { return c.Process.Signal(syscall.Signal(0)) == nil }
+
+func (c ownChild) wait() (*syscall.WaitStatus, error) {
+	err := c.Wait()
+	if c.ProcessState == nil {
+		return nil, err
+	}
+	status, _ := c.ProcessState.Sys().(syscall.WaitStatus) // It has that type on every Unix.
+	return &status, err
+}
+
 // process is a program that Runner has started.
 type process struct {
+	child   child
 	cmd     *exec.Cmd
 	path    string // of the program, while that of cmd may be the launcher's
 	cancel  context.CancelFunc
@@ -161,7 +194,7 @@ type process struct {
 	ended bool
 }
 
-func (p *process) PID() int { return p.cmd.Process.Pid }
+func (p *process) PID() int { return p.child.pid() }
 
 // Signal sends sig to the program's process group. SIGKILL also goes to its descendants and to its control group.
 func (p *process) Signal(sig os.Signal) error {
@@ -175,7 +208,7 @@ func (p *process) Signal(sig os.Signal) error {
 	p.killed.Store(true)
 	// After Wait, the process id may belong to another process. So walk the tree only while the program exists.
 	var err error
-	if p.cmd.Process.Signal(syscall.Signal(0)) == nil {
+	if p.child.exists() {
 		err = KillTree(p.PID())
 	} else {
 		err = syscall.Kill(-p.PID(), s)
@@ -210,7 +243,10 @@ func (p *process) end() error {
 // Wait waits for the program's end. A bad exit status, a signal or a timeout is in the Result, and is not an error.
 func (p *process) Wait() (platform.Result, error) {
 	defer p.cancel()
-	err := p.cmd.Wait()
+	status, err := p.child.wait()
+	if status == nil && p.killed.Load() { // The signal has hit a resident launcher too.
+		status, err = new(syscall.WaitStatus(syscall.SIGKILL)), nil
+	}
 	if p.killed.Load() {
 		p.later = nil // The remaining processes were killed too, so nobody needs their output.
 	}
@@ -223,10 +259,10 @@ func (p *process) Wait() (platform.Result, error) {
 		p.group.release(p.killed.Load())
 	}
 	res := platform.Result{Elapsed: time.Since(p.started), TimedOut: p.ended, ExitCode: -1}
-	if st := p.cmd.ProcessState; st != nil {
-		res.ExitCode = st.ExitCode()
-		if ws, ok := st.Sys().(syscall.WaitStatus); ok && ws.Signaled() {
-			res.Signal = int(ws.Signal())
+	if status != nil {
+		res.ExitCode = status.ExitStatus()
+		if status.Signaled() {
+			res.Signal = int(status.Signal())
 		}
 	}
 	endedByUs := p.ended || p.killed.Load() // Then the launcher may have died before it could report anything.

@@ -15,6 +15,10 @@ const ordinaryPriority = 20
 // init never returns in a launcher, and does nothing in any other process. It runs on the main thread, whose nice
 // value the program gets.
 func init() {
+	if take(ResidentVariable) != "" {
+		serve()
+		syscall.Exit(0)
+	}
 	path := take(Variable)
 	if path == "" {
 		return
@@ -25,10 +29,16 @@ func init() {
 	}
 	report := int(descriptor[0] - '0')
 	syscall.CloseOnExec(report)
-	//nolint:errorlint // Package syscall wraps nothing, and this package imports no other.
-	errno, _ := launch(path, report).(syscall.Errno)
+	errno := errnoOf(launch(path, report))
 	_, _ = syscall.Write(report, []byte{byte(errno)}) // Nobody else could be told.
 	syscall.Exit(exitFailed)
+}
+
+// errnoOf returns the number of an error of package syscall, or 0.
+func errnoOf(err error) syscall.Errno {
+	//nolint:errorlint // Package syscall wraps nothing, and this package imports no other.
+	errno, _ := err.(syscall.Errno)
+	return errno
 }
 
 // take removes a variable from the environment, and returns its value.
@@ -54,9 +64,7 @@ func launch(path string, report int) error {
 	if err != nil {
 		return err
 	}
-	if priority, _ := syscall.Getpriority(syscall.PRIO_PROCESS, 0); priority > ordinaryPriority {
-		_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, 0) // Anybody may lower a priority.
-	}
+	dropPriority()
 	if user := take(UserVariable); user != "" {
 		err = become(user)
 	}
@@ -65,12 +73,18 @@ func launch(path string, report int) error {
 	}
 	_, _ = syscall.Write(report, []byte{Executing}) // The program runs even if the daemon has ended.
 	err = syscall.Exec(path, args, syscall.Environ())
-	//nolint:errorlint // as above
-	if err != syscall.ENOEXEC || !IsScript(path) {
+	if errnoOf(err) != syscall.ENOEXEC || !IsScript(path) {
 		return err
 	}
 	// Like execvp(3), run a script without a "#!" line with the shell.
 	return syscall.Exec(Shell, append([]string{Shell, path}, args[1:]...), syscall.Environ())
+}
+
+// dropPriority ends a raised priority of this thread.
+func dropPriority() {
+	if priority, _ := syscall.Getpriority(syscall.PRIO_PROCESS, 0); priority > ordinaryPriority {
+		_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, 0) // Anybody may lower a priority.
+	}
 }
 
 // become gives this process the IDs of UserVariable for good.
@@ -105,6 +119,7 @@ func unprotect() {
 	fd, err := syscall.Open("/proc/self/oom_score_adj", syscall.O_WRONLY|syscall.O_CLOEXEC, 0)
 	if err == nil {
 		_, _ = syscall.Write(fd, []byte("0"))
+		syscall.Close(fd)
 	}
 }
 
@@ -114,18 +129,23 @@ func ownArguments() (args []string, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var word []byte
+	var text []byte
 	for block := make([]byte, syscall.Getpagesize()); ; {
 		n, err := syscall.Read(fd, block)
 		if n <= 0 {
-			return args, err
+			return splitWords(text), err
 		}
-		for _, b := range block[:n] {
-			if b == 0 {
-				args, word = append(args, string(word)), word[:0]
-			} else {
-				word = append(word, b)
-			}
+		text = append(text, block[:n]...)
+	}
+}
+
+// splitWords returns the words of a text in which each ends with a NUL byte.
+func splitWords(text []byte) (words []string) {
+	begin := 0
+	for i, b := range text {
+		if b == 0 {
+			words, begin = append(words, string(text[begin:i])), i+1
 		}
 	}
+	return words
 }
