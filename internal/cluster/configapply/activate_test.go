@@ -5,10 +5,12 @@ package configapply
 import (
 	"context"
 	"errors"
+	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // Who waits for another activation of the process gives up with its context, and goes on when that one has ended.
@@ -17,14 +19,24 @@ func TestActivate_WaitsForTheLead(t *testing.T) {
 	leading <- struct{}{}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	_, waited := new(Node).begin(Options{}).takeTurn(ended, waitForTurn)
+	node, said := &Node{Env: platformtest.NewEnv(t).Env}, ""
+	const running = `{"version": 7, "origin": {"command": "haobox config undo", "by": "root"}}`
+	files := node.Env.FS
+	err := errors.Join(files.MkdirAll("/run/haobox", 0o755), files.WriteFile(pendingPath, []byte(running), 0o600))
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, waited := node.begin(Options{Progress: func(n Notice) { said = n.Text }}).takeTurn(ended, waitForTurn)
+	if !strings.Contains(said, `"haobox config undo" by root`) {
+		t.Errorf("the wait does not name the other change: %q", said)
+	}
 	for _, err := range []error{waited, AwaitActivation(ended)} {
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("during another activation: %v", err)
 		}
 	}
 	<-leading
-	err := AwaitActivation(t.Context())
+	err = AwaitActivation(t.Context())
 	if err != nil {
 		t.Errorf("after it: %v", err)
 	}

@@ -47,7 +47,7 @@ type Pending struct {
 	Services []Expectation `json:"services,omitempty"`
 	// Incomplete says that this node could not find out all the services that were running.
 	Incomplete bool `json:"incomplete,omitempty"`
-	// TakesOver says that the change stops or disables systemd units, which a rollback must restore.
+	// TakesOver says that the change guards and stops systemd units, which a rollback must restore.
 	TakesOver bool `json:"takes_over,omitempty"`
 	// Written is when this record was last written.
 	Written uptime.Stamp `json:"written,omitzero"`

@@ -17,9 +17,10 @@ import (
 
 // Resource is a resource whose processes may listen for clients.
 type Resource struct {
-	Type, Name string
+	Type string `json:"type"`
+	Name string `json:"name"`
 	// Unit is the parameter unit of the type systemd, and "" for other types.
-	Unit string
+	Unit string `json:"unit,omitempty"`
 }
 
 // ResourceOf copies what tells the processes of a resource from others.
