@@ -60,7 +60,8 @@ func TestGrammar_EffectOrWarning(t *testing.T) {
 	code := source(t, "internal/services/agents/*.go") + source(t, "internal/services/agents/*/*.go") +
 		source(t, "internal/services/catalog/*.go") + source(t, "internal/services/postgres/*.go") +
 		source(t, "internal/services/rivals/*.go") + source(t, "internal/config/resource/compare.go") +
-		source(t, "internal/config/resource/service.go") + source(t, "internal/config/resource/relations.go")
+		source(t, "internal/config/resource/service.go") + source(t, "internal/config/resource/relations.go") +
+		source(t, "internal/config/resource/subdir.go") + source(t, "internal/config/resource/diskwarning.go")
 	for _, a := range config.GrammarAttrs(rules) {
 		if a.Rule != nil && reaches(a, rules, code) {
 			continue
