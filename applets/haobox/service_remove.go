@@ -17,6 +17,9 @@ func (sc serviceCommands) serviceRemove() *cli.Command {
 			&cli.StringFlag{Name: "data-to",
 				Usage: "copy its data to the own disk of this `NODE`, and run its units only there"}),
 		Action: action(1, 1, func(c *cli.Context) error {
+			if c.IsSet("data-to") && c.String("data-to") == "" { // It may be a script's variable that is not set.
+				return usage(c, "--data-to needs the name of a node")
+			}
 			return sc.serviceResult(c)(call(c, sc.connection, service.Remove, service.Removal{
 				Name: serviceName(c), DataTo: c.String("data-to"),
 				ChangeOptions: changeOptions(c), Waiting: waiting(c),

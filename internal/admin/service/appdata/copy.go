@@ -247,6 +247,13 @@ func (c *copier) stage(ctx context.Context, root string) error {
 
 // copyTree copies a folder with all its attributes. bytes is its size, for the reports of progress.
 func (n Node) copyTree(ctx context.Context, from, to string, bytes uint64) error {
+	// A new folder inherits the set-group-ID bit. It would pass that on to all below it, and cp never clears it.
+	if err := os.MkdirAll(to, 0o700); err != nil {
+		return err
+	}
+	if err := os.Chmod(to, 0o700); err != nil {
+		return err
+	}
 	stopProgress := n.reportProgress(ctx, path.Dir(to), bytes)
 	defer stopProgress()
 	complaint := platform.Head{Limit: maxComplaint}

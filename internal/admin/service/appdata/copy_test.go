@@ -3,6 +3,7 @@
 package appdata
 
 import (
+	"errors"
 	"os"
 	"path"
 	"path/filepath"
@@ -71,6 +72,20 @@ func TestCopier_KeepsAPreparedRoot(t *testing.T) {
 	err := c.prepareRoot(t.Context(), root)
 	if info, _ := os.Stat(root); err != nil || info.Mode().Perm() != 0o770 {
 		t.Errorf("the root has the mode %v: %v", info.Mode(), err)
+	}
+}
+
+func TestCopyTree_InheritsNoMode(t *testing.T) {
+	t.Parallel()
+	from, root := treeAt(t.TempDir()), t.TempDir()
+	if err := errors.Join(os.Mkdir(from.Dir+"/bob", 0o755), os.Chmod(root, 0o775|os.ModeSetgid)); err != nil {
+		t.Fatal(err)
+	}
+	if err := (Node{Env: host.Env()}).copyTree(t.Context(), from.Dir, root+"/copy", 0); err != nil {
+		t.Fatal(err)
+	}
+	if err := from.Verify(t.Context(), root+"/copy"); err != nil {
+		t.Error(err)
 	}
 }
 

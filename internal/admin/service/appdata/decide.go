@@ -17,6 +17,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform/filetree"
 )
@@ -303,6 +304,10 @@ func (p *planner) decideMount(m Mount) error {
 		return fmt.Errorf("cannot copy %s: %w; name another node with --data-from", m.Dir, p.unsure)
 	// There is nothing to copy. If a server is running, that means that its folder is missing.
 	case !p.hasData(m) && !folder.worthCopying(p.source.Running):
+		if p.source.Running && m.Params[resource.AttrSubdir] != "" { // A typo must cost no outage.
+			return fmt.Errorf("%s does not exist on %s, where the server is running; correct --fs, or create that "+
+				"directory there first", m.Dir, p.source.Node)
+		}
 		if p.source.Running {
 			p.warnf("%s does not exist on %s, so the server that is running there keeps its data elsewhere; "+
 				"check the mount point", m.Dir, p.source.Node)

@@ -36,6 +36,8 @@ func TestDecide_SharedDisk(t *testing.T) {
 		"after a rollback":   {whole, Disk{Room: room, Split: true}, nil, "n1 looks; copy /b; "},
 		"a node is offline": {whole, Disk{Room: room}, func(f *facts) { mounted(f); f.absent = []string{"n3"} },
 			"cannot add /b to /dev/x: n3 is offline"},
+		"a typo": {whole, Disk{Room: room}, func(f *facts) { delete(f.reports[0].Folders, "/b") },
+			"n1 looks; /b does not exist on n1"},
 		"a link into the other": {"", Disk{Room: room},
 			func(f *facts) { f.reports[0].Folders["/a"] = Folder{Target: "/b/c"} }, "n1 looks; /a is inside /b on n1"},
 		"two names of a disk": {"", Disk{}, func(f *facts) { f.reports[1].Synonyms = []string{"/dev/x", "LABEL=x"} },
