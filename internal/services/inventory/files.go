@@ -21,7 +21,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/services/inventorydiff"
-	"github.com/haobox/haobox/internal/services/unitguard"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -97,9 +96,6 @@ func (s *survey) addTree(ctx context.Context, root string) {
 		found = []file{summarize(root, found)}
 	}
 	for _, f := range found {
-		if unitguard.IsGuard(f.name) { // Each node writes its own, and one with an older release has none.
-			continue
-		}
 		s.addSystemOwners(ctx, f.owner)
 		access := fmt.Sprint(f.mode, s.namesOf(ctx, f.owner))
 		s.items[printable(f.name)] = api.InventoryItem{

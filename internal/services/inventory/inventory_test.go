@@ -162,7 +162,8 @@ func TestWatch_Remarks(t *testing.T) {
 			m.units["shop.service"].Parts = []string{"part.service"}
 		}, ""},
 		"a guard that an older release does not write": {func(m, _ *machine) {
-			m.write("/etc/systemd/system/shop.service.d/zz-haobox.conf", "[Unit]")
+			m.setup.DropIns = []string{"/etc/systemd/system.control/shop.service.d/zz-haobox.conf"}
+			m.write(m.setup.DropIns[0], "[Unit]")
 		}, ""},
 		"a runtime drop-in":   {func(m, _ *machine) { m.setup.DropIns = []string{"/run/systemd/system/x"} }, ""},
 		"a change of the key": {func(_, m *machine) { m.round.Secret = []byte("the next secret of it") }, ""},

@@ -50,7 +50,7 @@ func TestRelease(t *testing.T) {
 					return platform.Result{}, nil
 				},
 			}}
-			const own = "/etc/systemd/system/on.service.d/override.conf"
+			const own = "/etc/systemd/system.control/on.service.d/50-MemoryMax.conf"
 			err := errors.Join(unitguard.Lasting.Write(env.FS, "on.service", "on.service"),
 				unitguard.Lasting.Write(env.FS, "off.service", "on.service"), env.FS.WriteFile(own, nil, 0o644))
 			if err != nil {
@@ -62,7 +62,7 @@ func TestRelease(t *testing.T) {
 			}
 			left, err := unitguard.Lasting.List(env.FS)
 			if _, lost := env.FS.Stat(own); len(left) != c.guards || err != nil || lost != nil {
-				t.Errorf("guards %v, %v; the administrator's drop-in: %v", left, err, lost)
+				t.Errorf("guards %v, %v; the other drop-in: %v", left, err, lost)
 			}
 		})
 	}

@@ -36,12 +36,13 @@ const (
 // Place is a folder of units.
 type Place string
 
-// These are the places of guards. One that is Lasting hides the other.
+// These are the places of guards. One that is Lasting hides the other. systemd keeps what programs set apart from the
+// administrator's drop-ins, whose folders scripts create and delete, and configuration managers purge.
 const (
 	// Lasting is for the units in cluster.conf.
-	Lasting Place = "/etc/systemd/system"
+	Lasting Place = "/etc/systemd/system.control"
 	// UntilBoot is for a change that is under way. A node that boots meanwhile runs its application as before.
-	UntilBoot Place = "/run/systemd/system"
+	UntilBoot Place = "/run/systemd/system.control"
 )
 
 // Places returns both places.
@@ -94,7 +95,9 @@ func (p Place) Remove(files platform.FS, unit string) error {
 	if err := removeFile(files, p.File(unit)); err != nil {
 		return err
 	}
-	_ = files.Remove(path.Dir(p.File(unit))) // It stays if it has other drop-ins.
+	// The folders stay if they have other drop-ins.
+	_ = files.Remove(path.Dir(p.File(unit)))
+	_ = files.Remove(string(p))
 	return nil
 }
 
