@@ -96,7 +96,7 @@ func envOf(t *testing.T, n *cmdtest.Node) *platformtest.Env {
 
 // varying matches what differs from run to run: the times of transitions, and the number of the ring.
 var varying = regexp.MustCompile(`(Last Transition : |transition(?:_str)?="|"(?:transition|since|last|retry_at)": ` +
-	`"|generation="|"generation": )[^",\n]+`)
+	`"|generation="|"(?:generation|start_seconds|stop_seconds)": )[^",\n]+`)
 
 // TestOutputs is one golden file with every option: the command line, the exit
 // status, and what was printed where.

@@ -60,7 +60,8 @@ func TestTransaction_RefusesWhatHasToWait(t *testing.T) {
 	c.n1.Must("clusvcadm", "-u")
 	c.n1.run(0, "", "service freeze web")
 	c.n1.run(1, broken, "config apply - --dry-run", "it is frozen")
-	c.n1.run(1, strings.Replace(c.conf, `service name="web"`, `service name="www"`, 1), "config apply -",
+	// With another script too, this is no rename, but a removal.
+	c.n1.run(1, strings.Replace(broken, `service name="web"`, `service name="www"`, 1), "config apply -",
 		"it is frozen")
 
 	c.n1.Write("/etc/cluster/cluster.conf", strings.Replace(broken, `version="1"`, `version="2"`, 1))

@@ -47,9 +47,13 @@ func (c Command) Script() string {
 	return text.String() + c.Line + "\n"
 }
 
-// ShowCommand is the handler of the operation ShowCommand.
+// ShowCommand is the handler of the operation ShowCommand. It needs no running cluster.
 func (h Handlers) ShowCommand(ctx context.Context, in Name) (Command, error) {
-	d, _, err := h.readOne(ctx, in.Service)
+	doc, err := h.Node.Config(ctx)
+	if err != nil {
+		return Command{}, err
+	}
+	d, err := find(doc, in.Service)
 	if err != nil {
 		return Command{}, err
 	}

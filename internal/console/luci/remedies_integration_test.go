@@ -87,7 +87,7 @@ func TestRemedies(t *testing.T) {
 	}
 	mend("Not Quorate", "Start the Cluster on n1")
 
-	b.awaits("n2 is not fenced yet", "Edit zvm")
+	b.awaits("n2 is not fenced yet", "Edit zvm", "Confirm It Is Off")
 	viewer.open("").sees("n2 is not fenced yet", "!Edit zvm", "!Confirm It Is Off", "!Maintenance Mode")
 	b.click("Confirm It Is Off").sees("destroys the data").fill("Type n2 to confirm", "n1").
 		click("Confirm It Is Off").sees("name does not match")
