@@ -134,7 +134,8 @@ func startResident() *resident {
 	defer theirs.Close()
 	c := &exec.Cmd{
 		Path: "/proc/self/exe", Args: []string{"haobox-launcher"}, Stdin: theirs,
-		Env: []string{launcher.ResidentVariable + "=1", "GOMAXPROCS=1"}, SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
+		Env:         []string{launcher.ResidentVariable + "=1", "GOMAXPROCS=1"},
+		SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
 	}
 	if err != nil || c.Start() != nil {
 		ours.Close()

@@ -50,7 +50,8 @@ func TestResident_MakesNoDifference(t *testing.T) {
 		var out, complaint bytes.Buffer
 		cmd.Stdout, cmd.Stderr, cmd.Unprotected = &out, &complaint, true
 		res, err := Runner{}.Run(t.Context(), cmd)
-		return fmt.Sprintf("exit %d, signal %d, error %v, output %q %q", res.ExitCode, res.Signal, err, &out, &complaint)
+		return fmt.Sprintf("exit %d, signal %d, error %v, output %q %q",
+			res.ExitCode, res.Signal, err, &out, &complaint)
 	}
 	for name, cmd := range comparedPrograms(t) {
 		t.Run(name, func(t *testing.T) {

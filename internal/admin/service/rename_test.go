@@ -29,7 +29,8 @@ func TestRename(t *testing.T) {
 		"a taken name": {"shop", `<service name="shop"/><vm name="store"/>`, "'store' already"},
 		"a guest":      {"shop", `<vm name="shop"/>`, "the hypervisor knows it"},
 		"a replicated database": {"shop",
-			`<service name="shop" copies="all"><postgres name="p" data="/d"/></service>`, "the record of its last primary"},
+			`<service name="shop" copies="all"><postgres name="p" data="/d"/></service>`,
+			"the record of its last primary"},
 		"an agent that is told the name": {"shop",
 			`<service name="shop"><apache name="a" service_name="shop"/></service>`, "service_name"},
 	} {

@@ -87,7 +87,9 @@ func TestGuard(t *testing.T) {
 	}{
 		"a unit with its parts and triggers": {
 			withUnits("s", "a"),
-			units{{Name: a, Parts: []string{part}, TriggeredBy: []string{"a.socket"}}, {Name: part}, {Name: "a.socket"}},
+			units{
+				{Name: a, Parts: []string{part}, TriggeredBy: []string{"a.socket"}}, {Name: part}, {Name: "a.socket"},
+			},
 			guards{a: a, part: a, "a.socket": a},
 		},
 		"a package that is installed later": {withUnits("s", "a"), nil, guards{a: a}},
@@ -99,11 +101,13 @@ func TestGuard(t *testing.T) {
 			guards{"httpd.service": "httpd.service", "apache2.service": "apache2.service"},
 		},
 		"a part that is a resource itself": {
-			withUnits("s", "a") + withUnits("t", "b"), units{{Name: a, Parts: []string{b}}, {Name: b}}, guards{a: a, b: b},
+			withUnits("s", "a") + withUnits("t", "b"), units{{Name: a, Parts: []string{b}}, {Name: b}},
+			guards{a: a, b: b},
 		},
 		"a part of two services": {
 			withUnits("s", "a") + withUnits("t", "b"),
-			units{{Name: a, Parts: []string{part}}, {Name: b, Parts: []string{part}}, {Name: part}}, guards{a: a, b: b},
+			units{{Name: a, Parts: []string{part}}, {Name: b, Parts: []string{part}}, {Name: part}},
+			guards{a: a, b: b},
 		},
 		"what a node needs": {
 			withUnits("s", "a", "ssh"), units{{Name: a, Parts: []string{"dbus.socket"}}, {Name: "ssh.service"}},

@@ -51,7 +51,8 @@ func TestPermit(t *testing.T) {
 			},
 		}}
 		for _, action := range []string{"start", "stop"} {
-			if exit := agentstest.Do(t, env, newAgent(units, units.Kill), agents.RGManager, action, 0, param); exit != 0 {
+			exit := agentstest.Do(t, env, newAgent(units, units.Kill), agents.RGManager, action, 0, param)
+			if exit != 0 {
 				t.Fatalf("%s: %s has the status %d\n%s%s", param, action, exit, env.Stdout, env.Stderr)
 			}
 		}
