@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -20,6 +21,7 @@ func TestActivate_WaitsForTheLead(t *testing.T) {
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
 	node, said := &Node{Env: platformtest.NewEnv(t).Env}, ""
+	node.Env.Clock = platform.SystemClock{} // The record ages by the time of its file.
 	const running = `{"version": 7, "origin": {"command": "haobox config undo", "by": "root"}}`
 	files := node.Env.FS
 	err := errors.Join(files.MkdirAll("/run/haobox", 0o755), files.WriteFile(pendingPath, []byte(running), 0o600))
