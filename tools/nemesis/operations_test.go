@@ -33,6 +33,12 @@ var notDrawn = map[string][]string{
 		"node.replace", "node.set",
 	},
 	"the lab has one fence device, and the judge needs it": {"fence.add", "fence.re*", "fence.trust"},
+	"the judge knows each service by its name; see the case service-is-renamed": {
+		"service.rename",
+	},
+	"the disks keep their size in a round; see the case disk-fills-and-grows": {
+		"service.grow", "disk.grow", "disk.rescan",
+	},
 	"it is a person's word, and a false one breaks the safety rules": {
 		"cluster.start_alone", "fence.confirm", "node.idle",
 	},
