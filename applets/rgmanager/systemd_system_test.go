@@ -103,6 +103,20 @@ esac
 			t.Errorf("the service saw %v, want %v", got, want)
 		}
 	}
+	// Each death is in the log, whether it is found by an adoption, in the grace period, or later.
+	const failedCheck = `status on script "web" returned 1 (generic error)`
+	failedChecks := 0
+	deathIsLogged := func() {
+		t.Helper()
+		platformtest.Eventually(t, "the journal has the failed check", func() error {
+			out := run("journalctl", "-b", "--no-pager", "-o", "cat", "-t", "rgmanager")
+			if strings.Count(out, failedCheck) <= failedChecks {
+				return errors.New(out)
+			}
+			failedChecks = strings.Count(out, failedCheck)
+			return nil
+		})
+	}
 	run("cman_tool", "join", "-w", "-t", "60") // the disk's vote is needed for quorum
 	run("mkqdisk", "-y", "-c", device, "-l", "unit")
 	run("systemctl", "start", "haobox-qdiskd")
@@ -149,6 +163,7 @@ esac
 		return nil
 	})
 	started()
+	deathIsLogged()
 	if p := run("cat", "/run/web.pid"); p == service {
 		t.Error("the service's process is the dead one")
 	}
@@ -160,6 +175,7 @@ esac
 		return nil
 	})
 	started()
+	deathIsLogged()
 
 	run("systemctl", "reload", "haobox-rgmanager")
 	run("systemctl", "stop", "haobox-rgmanager")
@@ -198,11 +214,9 @@ esac
 	want := map[string]entry{
 		"Starting stopped service service:web": {Service: "service:web", Node: "n1"},
 		"Service service:web started":          {Service: "service:web", Node: "n1"},
-		"[script] Executing " +
-			"/web start": {Service: "service:web", Node: "n1", Resource: "script:web"},
-		`status on script "web" returned 1 ` +
-			`(generic error)`: {Service: "service:web", Node: "n1", Resource: "script:web"},
-		"State change: Local UP": {Node: "n1"},
+		"[script] Executing /web start":        {Service: "service:web", Node: "n1", Resource: "script:web"},
+		failedCheck:                            {Service: "service:web", Node: "n1", Resource: "script:web"},
+		"State change: Local UP":               {Node: "n1"},
 	}
 	for line := range strings.Lines(run("journalctl", "-b", "--no-pager", "-o", "json", "-t", "rgmanager")) {
 		var e entry

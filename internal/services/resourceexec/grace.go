@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/services/agents"
 	"github.com/haobox/haobox/internal/services/agents/initsys"
 	"github.com/haobox/haobox/internal/util/uptime"
+	"github.com/haobox/haobox/platform"
 )
 
 // startsDir has a startRecord for each resource that is starting, so that the next rgmanager knows it too.
@@ -86,14 +87,21 @@ func (r *Runner) checkWithGrace(ctx context.Context, j Job) Result {
 
 // failStarting returns the failed check of a resource that has never passed one.
 func (r *Runner) failStarting(j Job, res Result) Result {
-	if res.Report.Fault != resource.Lasting {
+	if res.Report.Fault.OnPurpose() {
 		return res
 	}
-	res.Report.Restarted = false // With it, rgmanager would count the outage as requested.
-	// The lines of the check were logged for debugging only.
-	if j.starting && !j.ExpectFailure {
+	if res.Report.Fault == resource.Lasting {
+		res.Report.Restarted = false // With it, rgmanager would count the outage as requested.
+	}
+	if !j.starting || !j.shouldSucceed() {
+		return res
+	}
+	// The lines of the check were logged for debugging only. Now that it counts, the log must read as for any other.
+	exitText := j.exitText(res.Exit)
+	if res.Reason != exitText { // That is the reason of an agent that has said nothing.
 		r.Log(j, slog.LevelError, res.Reason)
 	}
+	r.Log(j, platform.LevelNotice, exitText)
 	return res
 }
 

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -18,6 +19,7 @@ import (
 )
 
 // A word in capitals is the expected result of a check. "anew" replaces the runner, as a restart of rgmanager does.
+// The check that follows it adopts the resource.
 func TestRun_Grace(t *testing.T) {
 	t.Parallel()
 	for name, story := range map[string]string{
@@ -34,6 +36,7 @@ func TestRun_Grace(t *testing.T) {
 		"another daemon runs it":        "start STARTING 59s STARTING 1s FAILED",
 		"its unit is down":              "start down FAILED",
 		"or stopped on request":         "start requested WAIT",
+		"its fault may pass":            "start transient FAILED",
 		"it was never started":          "process FAILED",
 		"or has been stopped":           "start stop FAILED anew FAILED",
 		"each start has the period":     "start 1m FAILED stop start 59s STARTING",
@@ -64,7 +67,8 @@ func playGrace(t *testing.T, story string) {
 	var report resource.Report
 	var scanErr error
 	var found map[string][]int
-	ready, loud := false, false
+	var logged []string
+	ready, adopting := false, false
 	agent := &agents.Agent{Type: "script", Start: agents.DoNothing, Stop: agents.DoNothing, InProcess: agents.Always,
 		Status: func(_ context.Context, c *agents.Call) error {
 			c.Report, report.Restarted = report, false
@@ -76,16 +80,22 @@ func playGrace(t *testing.T, story string) {
 	anew := func() *Runner {
 		return &Runner{Env: env, Native: map[string]*agents.Agent{"script": agent},
 			Processes: func() (map[string][]int, error) { return found, scanErr },
-			Log:       func(_ Job, level slog.Level, _ string) { loud = loud || level > slog.LevelWarn }}
+			Log: func(_ Job, level slog.Level, text string) {
+				if level >= platform.LevelNotice {
+					logged = append(logged, text)
+				}
+			}}
 	}
 	r := anew()
 	run := func(action string) Result {
+		defer func() { adopting = false }()
 		return r.Run(t.Context(), Job{Type: "script", Name: "x", Program: "script.sh", Action: action,
+			ExpectFailure: adopting, Adopting: adopting,
 			Grace: time.Minute, Params: []agents.Param{{Name: "name", Value: "x"}, {Name: "file", Value: "/x"}}})
 	}
 	events := map[string]func(){
 		"stop":      func() { run("stop") },
-		"anew":      func() { r = anew() },
+		"anew":      func() { r, adopting = anew(), true },
 		"process":   func() { write(members, "77\n") },
 		"ended":     func() { write(members, ""); found = nil },
 		"loose":     func() { found = map[string][]int{"script:x": {77}} },
@@ -95,6 +105,7 @@ func playGrace(t *testing.T, story string) {
 		"broken":    func() { ready = false },
 		"down":      func() { report.Down = true },
 		"requested": func() { report.Fault = resource.Requested },
+		"transient": func() { report.Fault = resource.Transient },
 		"restarted": func() { report.Restarted = true },
 	}
 	for i, word := range strings.Fields(story) {
@@ -108,12 +119,16 @@ func playGrace(t *testing.T, story string) {
 				t.Fatalf("the start gives %+v", res)
 			}
 		default:
-			loud = false
+			logged = nil
 			res := run("status")
+			var want []string
+			if word == "FAILED" {
+				want = []string{"[script] not ready", `status on script "x" returned 1 (generic error)`}
+			}
 			// A check that finds a restart has begun outside the period, and so has logged its failure.
 			logMatters := word != "WAIT" && !res.Report.Restarted
-			if graceVerdict(res) != word || logMatters && loud != (word == "FAILED") {
-				t.Fatalf("word %d of %q: the check gives %+v; it has logged an error: %v", i+1, story, res, loud)
+			if graceVerdict(res) != word || logMatters && !slices.Equal(logged, want) {
+				t.Fatalf("word %d of %q: the check gives %+v, and logs %q", i+1, story, res, logged)
 			}
 		}
 	}

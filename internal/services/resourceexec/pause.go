@@ -32,10 +32,7 @@ func (j *Job) ToleratePauses(conf *config.Config) {
 // server that hangs from one that is paused, and each agent has its own timeouts. A check that fails at once, as for a
 // process that has ended, counts at once.
 func (r *Runner) dispatchPatiently(ctx context.Context, j Job) Result {
-	// ExpectFailure marks the check of a resource that this process has not started. With Adopting, an earlier process
-	// has started it.
-	shouldBeRunning := !j.ExpectFailure || j.Adopting
-	if j.Action != "status" || !shouldBeRunning {
+	if j.Action != "status" || !j.shouldSucceed() {
 		return r.dispatch(ctx, j)
 	}
 	watch := platform.StartStopwatch(r.Env.Clock, j.Tolerance)

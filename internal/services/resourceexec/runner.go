@@ -212,6 +212,12 @@ func (j Job) isReadOnly() bool {
 	return false
 }
 
+// shouldSucceed reports whether a failure of the job is news. ExpectFailure marks the check of a resource that this
+// process has not started. With Adopting, an earlier process has started it.
+func (j Job) shouldSucceed() bool {
+	return !j.ExpectFailure || j.Adopting && j.Action == "status"
+}
+
 // nodeVariables say where the files of a node are: / and /run of several nodes
 // on one machine, and cluster.conf.
 var nodeVariables = [...]string{"HAOBOX_ROOT", "HAOBOX_RUN", config.PathVariable}
@@ -357,7 +363,7 @@ func (r *Runner) runOnce(ctx context.Context, j Job) Result {
 		r.log(j, slog.LevelWarn, `%s on %s "%s" gave no result`, j.Action, j.Type, j.Name)
 	case res.Report.Fault.OnPurpose():
 		return res // The resource is down because somebody has asked for that, which is no failure.
-	case res.Exit != agents.OK && !j.ExpectFailure:
+	case res.Exit != agents.OK && j.shouldSucceed():
 		r.log(j, platform.LevelNotice, "%s", j.exitText(res.Exit))
 	}
 	return res
