@@ -225,7 +225,7 @@ func (w *commandWriter) preferences() []Setting {
 		return nil
 	}
 	domain := w.domain()
-	ranked := domain.Ranked()
+	ranked := preferredMembers(domain)
 	ties := len(slices.CompactFunc(slices.Clone(ranked), func(a, b resource.DomainNode) bool {
 		return !domain.Ordered || a.Priority == b.Priority
 	})) < len(ranked)

@@ -160,6 +160,7 @@ func (s *Spec) create(doc *xmldoc.Document, name string) definition {
 // finds that out by trying the edit, so the caller must discard the document after an error.
 func (s *Spec) add(doc *xmldoc.Document, name string) error {
 	d, err := find(doc, name)
+	s.repeated = err == nil
 	if err != nil { // There is no such service yet.
 		return s.edit(s.create(doc, name))
 	}
@@ -519,9 +520,28 @@ func (d definition) leaveDomain() {
 	d.elem.RemoveAttr(resource.AttrDomain)
 }
 
-// preferred returns the nodes of a failover domain, the best first.
+// otherPriority is that of the nodes which a domain lists although they are not preferred. It is the worst that
+// cluster.conf allows.
+const otherPriority = 100
+
+// listsOthers reports whether a failover domain is one that gets the nodes which are not preferred too. nofailback
+// holds a service only on a member of its domain, as in RHEL 6, but --stay is to hold it wherever it may run.
+func listsOthers(domain *resource.Domain) bool {
+	if domain == nil || !strings.HasPrefix(domain.Name, config.OwnDomainPrefix) {
+		return false
+	}
+	return domain.Ordered && domain.NoFailback && !domain.Restricted
+}
+
+// preferredMembers returns the members of a failover domain, the best first, without those of listsOthers.
+func preferredMembers(domain *resource.Domain) []resource.DomainNode {
+	isOther := func(n resource.DomainNode) bool { return n.Priority == otherPriority && listsOthers(domain) }
+	return slices.DeleteFunc(domain.Ranked(), isOther)
+}
+
+// preferred returns the names of preferredMembers.
 func preferred(domain *resource.Domain) (names []string) {
-	for _, n := range domain.Ranked() {
+	for _, n := range preferredMembers(domain) {
 		names = append(names, n.Name)
 	}
 	return names
@@ -568,16 +588,36 @@ func (s *Spec) editPreferences(d definition) error {
 		d.elem.SetAttr(resource.AttrDomain, name)
 	}
 	setAttrs(domain, s.domainAttrs)
-	if slices.Equal(preferred(d.domain()), nodes) {
-		return nil
+	// The new attributes may have turned other nodes into preferred ones, which then need priorities of their own.
+	if !slices.Equal(preferred(before), nodes) || !slices.Equal(preferred(d.domain()), nodes) {
+		for _, e := range domain.Elements() {
+			domain.Remove(e)
+		}
+		for i, name := range nodes {
+			appendMember(domain, name, i+1)
+		}
 	}
-	for _, e := range domain.Elements() {
-		domain.Remove(e)
-	}
-	for i, name := range nodes {
-		domain.Append(xmldoc.NewElement("failoverdomainnode", "name", name, "priority", strconv.Itoa(i+1)))
+	// A repeated add must not fail only because the cluster has got another node since.
+	if !s.repeated {
+		listOthers(d.domain(), known)
 	}
 	return nil
+}
+
+// listOthers adds those of some nodes to a domain that it lacks, if it listsOthers.
+func listOthers(domain *resource.Domain, nodes []string) {
+	if !listsOthers(domain) {
+		return
+	}
+	for _, name := range nodes {
+		if !slices.ContainsFunc(domain.Nodes, func(n resource.DomainNode) bool { return n.Name == name }) {
+			appendMember(domain.Elem, name, otherPriority)
+		}
+	}
+}
+
+func appendMember(domain *xmldoc.Element, node string, priority int) {
+	domain.Append(xmldoc.NewElement("failoverdomainnode", "name", node, "priority", strconv.Itoa(priority)))
 }
 
 func unknownNode(name string, known []string) error {

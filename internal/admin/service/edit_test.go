@@ -19,6 +19,7 @@ func specOf(line string) (*Spec, error) {
 	take := map[string]func(string) error{
 		"ip": s.Address, "fs": s.FileSystem, "lvm": s.Volume, "unit": s.Unit, "script": s.Script, "drop": s.Drop,
 		"resource": s.Resource, "prefer": s.Prefer, "attr": s.Attribute, "add": parseSwitch(s.Add),
+		"stay": parseSwitch(s.Stay), "only": parseSwitch(s.Only),
 	}
 	for _, attr := range []string{"url", "command", "text", "grace"} {
 		take[attr] = func(value string) error { return s.Health(attr, value) }
@@ -139,6 +140,53 @@ func TestEdit(t *testing.T) {
 				t.Error(diff)
 			}
 		})
+	}
+}
+
+// nofailback holds a service only on a member of its domain, so --stay needs all nodes there.
+func TestEdit_Stay(t *testing.T) {
+	t.Parallel()
+	const (
+		plain   = `<service name="shop"/>`
+		stays   = ` nofailback="1"`
+		n2      = `<failoverdomainnode name="n2" priority="1"/>`
+		n1      = `<failoverdomainnode name="n1" priority="1"/>`
+		n1Other = `<failoverdomainnode name="n1" priority="100"/>`
+		n2Other = `<failoverdomainnode name="n2" priority="100"/>`
+	)
+	rm := func(attrs, members string) string {
+		return `<failoverdomains><failoverdomain name="prefer-shop" ordered="1"` + attrs + `>` + members +
+			`</failoverdomain></failoverdomains><service name="shop" domain="prefer-shop"/>`
+	}
+	complete := rm(stays, n2+n1Other)
+	for name, c := range map[string]struct{ rm, command, line, want string }{
+		"the other nodes come last":  {plain, "set", "prefer n2 stay true", complete},
+		"also afterwards":            {rm("", n2), "set", "stay true", complete},
+		"and if one is missing":      {rm(stays, n2), "set", "stay true", complete},
+		"another preference":         {complete, "set", "prefer n1", rm(stays, n1+n2Other)},
+		"they go with --stay":        {complete, "set", "stay false", rm("", n2)},
+		"--only does not allow them": {complete, "set", "only true", rm(stays+` restricted="1"`, n2)},
+		"unless they are named": {complete, "set", "prefer n2,n1 only true",
+			rm(stays+` restricted="1"`, n2+`<failoverdomainnode name="n1" priority="2"/>`)},
+		"they return without it":      {rm(stays+` restricted="1"`, n2), "set", "only false", complete},
+		"an add is repeated":          {complete, "add", "prefer n2 stay true", complete},
+		"also after a node was added": {rm(stays, n2), "add", "prefer n2 stay true", rm(stays, n2)},
+	} {
+		if diff := cmp.Diff(c.want, edited(t, c.rm, c.command, c.line)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", name, diff)
+		}
+	}
+	for text, want := range map[string][]string{
+		complete: {"n2"},
+		strings.ReplaceAll(complete, "prefer-shop", "mine"): {"n2", "n1"},
+	} {
+		d, err := find(documentWith(t, text), "shop")
+		if err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(want, d.info().Prefers); diff != "" {
+			t.Errorf("the preferences of %s (-want +got):\n%s", text, diff)
+		}
 	}
 }
 

@@ -22,6 +22,8 @@ import (
 type Spec struct {
 	// olderMember says that a member runs release 0.4 or older, which refuses a file with stop_timeout.
 	olderMember bool
+	// repeated says that the service which add was to make exists already.
+	repeated bool
 	// attrs are those of the service itself.
 	attrs []xmldoc.Attr
 	// lists are the resources of options such as --ip and --fs. They replace all resources of their types.
