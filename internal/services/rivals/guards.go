@@ -130,10 +130,7 @@ func (n Node) Unguard(ctx context.Context, place unitguard.Place, claims []Claim
 	}
 	claimed := guardOf(claims)
 	removed, err := n.removeGuards(place, func(unit, permit string) bool { return !claimed(unit, permit) })
-	if removed {
-		err = errors.Join(err, unitguard.Reload(ctx, n.Env.Runner))
-	}
-	return err
+	return errors.Join(err, unitguard.ReloadAfterRemoval(ctx, n.Env, removed))
 }
 
 // guardOf returns a test of whether a guard belongs to one of the claims.

@@ -158,6 +158,28 @@ func TestGuard_Repairs(t *testing.T) {
 	}
 }
 
+// Until a reload, systemd refuses to start a unit whose guard is gone.
+func TestUnguard_RepeatsReload(t *testing.T) {
+	t.Parallel()
+	for _, place := range unitguard.Places() {
+		m := newMachine(t, units{{Name: "a.service", File: "enabled"}})
+		m.must(m.Guard(t.Context(), place, Claims(servicesOf(t, withUnits("s", "a")), "n1")))
+		m.exit = 1
+		// rgmanager's rounds are for Lasting, and make up for a takeover's reload too.
+		for _, p := range []unitguard.Place{place, unitguard.Lasting} {
+			if m.Unguard(t.Context(), p, nil) == nil {
+				t.Errorf("%s: a removal that systemd has not read counts", place)
+			}
+		}
+		m.exit, m.reloads = 0, 0
+		m.must(m.Unguard(t.Context(), unitguard.Lasting, nil))
+		m.must(m.Unguard(t.Context(), unitguard.Lasting, nil))
+		if m.reloads != 1 {
+			t.Errorf("%s: %d reloads once systemd works again, want 1", place, m.reloads)
+		}
+	}
+}
+
 func TestPermits_Align(t *testing.T) {
 	t.Parallel()
 	m := newMachine(t, nil)

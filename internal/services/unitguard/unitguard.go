@@ -26,6 +26,8 @@ const (
 	dropIn = "zz-haobox.conf"
 	// permitDir is on a tmpfs.
 	permitDir = api.SocketDir + "/permits/"
+	// reloadDue exists while systemd may still have a guard that was removed. A boot ends both.
+	reloadDue = api.SocketDir + "/reload-due"
 	// heading is all of a guard but the name of its permit.
 	heading = "# Written by haobox: only the node that runs its service may start this unit. See systemd.sh(8).\n" +
 		"[Unit]\nConditionPathExists=" + permitDir
@@ -106,17 +108,27 @@ func Reload(ctx context.Context, runner platform.Runner) error {
 	return systemd.Ctl{Runner: runner, Limit: systemctlLimit}.Run(ctx, "daemon-reload")
 }
 
-// Grant lets this node start a unit. The permit is empty, so that a full /run has room for it.
+// ReloadAfterRemoval is Reload if a guard has been removed, or if the last call has failed. Nothing else tells of such
+// a guard any more, while systemd still refuses to start its unit.
+func ReloadAfterRemoval(ctx context.Context, env platform.Env, removed bool) error {
+	// The note goes before the reload. Afterwards it could be that of another call, whose removal came too late.
+	wasDue := env.FS.Remove(reloadDue) == nil
+	if !removed && !wasDue {
+		return nil
+	}
+	err := Reload(ctx, env.Runner)
+	if err != nil {
+		err = errors.Join(err, touch(env.FS, reloadDue))
+	}
+	return err
+}
+
+// Grant lets this node start a unit.
 func Grant(files platform.FS, unit string) error {
-	err := files.MkdirAll(permitDir, 0o755)
-	if err != nil {
+	if err := touch(files, permitDir+unit); err != nil {
 		return fmt.Errorf("permit the start of %s: %w", unit, err)
 	}
-	f, err := files.OpenFile(permitDir+unit, os.O_WRONLY|os.O_CREATE, 0o644)
-	if err != nil {
-		return fmt.Errorf("permit the start of %s: %w", unit, err)
-	}
-	return f.Close()
+	return nil
 }
 
 // Revoke undoes Grant. It does not stop the unit.
@@ -138,6 +150,18 @@ func Granted(files platform.FS) (map[string]bool, error) {
 		granted[e.Name()] = true
 	}
 	return granted, nil
+}
+
+// touch makes a file that is empty, so that a full /run has room for it.
+func touch(files platform.FS, name string) error {
+	if err := files.MkdirAll(path.Dir(name), 0o755); err != nil {
+		return err
+	}
+	f, err := files.OpenFile(name, os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	return f.Close()
 }
 
 func removeFile(files platform.FS, name string) error {
