@@ -229,9 +229,11 @@ func extendVolume(ctx context.Context, env platform.Env, l Layout, disks []Share
 // whileMounted runs a program inside the mount point $1, unless that is no longer on the device with the number $2.
 // The service may move at any time, and resize2fs would write to a device that is not mounted here, while another
 // node mounts it. The working directory keeps it mounted until the program has ended, or a stop has killed it.
+//
+// The programs complain on standard error. Their standard output is only progress, and would cut into those lines.
 const whileMounted = `cd "$1" || exit
 [ "$(stat -c %d .)" = "$2" ] || { echo "$1 is no longer mounted"; exit 1; }
-shift 2; exec "$@"`
+shift 2; exec "$@" >/dev/null`
 
 // growMounted makes the file system fill its device, and reads the result back from the kernel.
 func (f FileSystem) growMounted(ctx context.Context, c *agents.Call, before Layout) (Layout, error) {
@@ -263,7 +265,7 @@ func runInside(ctx context.Context, c *agents.Call, m *agents.Mount, command []s
 	args := []string{"-c", whileMounted, "sh", c.Env.FS.Path(m.Point), fmt.Sprint(unix.Mkdev(major, minor))}
 	o, err := c.Exec(ctx, agents.LongLimit, "sh", append(args, command...)...)
 	if err == nil && !o.OK() {
-		err = fmt.Errorf("%s: %s: %s", command[0], o.ExitText(), o.OneLine())
+		err = fmt.Errorf("%s: %s", command[0], strings.TrimSuffix(o.ExitText()+": "+o.OneLine(), ": "))
 	}
 	return err
 }
