@@ -38,7 +38,7 @@ FUZZTIME              ?= 10s
 # make soak: how many stories, and the seed of the first.
 SEEDS                 ?= 1000000
 FIRST                 ?= 1
-# What is tested: make test PACKAGES=./platform/..., or make test-integration PACKAGES=./internal/console/luci
+# What is tested: make test PACKAGES=./platform/..., or make test-integration PACKAGES=./applets/luci
 PACKAGES              ?= ./...
 # Arguments of tools/lab/bench: make bench BENCH='-n 1 -w haobox,patroni postgres'.
 BENCH                 ?= commands
@@ -183,7 +183,7 @@ ALL_PACKAGES = $(filter ./...,$(PACKAGES))
 
 # Go reports the packages in the order given, so the quick ones come first.
 test: $(if $(ALL_PACKAGES),compile) ## for every edit: the tests of "go test ./...", which need no root, packages or network
-	$(GO_TEST) -p $(AT_A_TIME_HOST) $(if $(ALL_PACKAGES),./platform/... ./internal/...) $(PACKAGES)
+	$(GO_TEST) -p $(AT_A_TIME_HOST) $(if $(ALL_PACKAGES),./platform/... ./internal/... ./conf/...) $(PACKAGES)
 
 # Each package starts dozens of daemons at once, so Go's default applies: one package for each processor.
 test-integration: compile ## before you commit: the tests with real daemons, which need no root, packages or network either
@@ -207,15 +207,15 @@ fuzz: ## every fuzz target for FUZZTIME
 	tools/fuzz $(FUZZTIME)
 
 soak-roles: ## SEEDS random stories with copies, roles and replicated data; docs/testing.md
-	go test -count=1 -timeout 0 -run 'TestRoles_(Data|Relations)' -v ./internal/sim -seeds $$(($(SEEDS) / 2)) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestRoles_(Data|Relations)' -v ./applets/feature/simulate/sim -seeds $$(($(SEEDS) / 2)) -first $(FIRST)
 
 soak: ## SEEDS random stories of whole clusters in virtual time, on all processors
-	go test -count=1 -timeout 0 -run 'TestStories$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run TestStories_Disk -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run 'TestPromises$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run TestDiskOnly -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run 'TestEvents|TestHandOvers|TestReleases|TestTwins' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
-	go test -count=1 -timeout 0 -run 'TestSeeds$$' -v ./internal/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestStories$$' -v ./applets/feature/simulate/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run TestStories_Disk -v ./applets/feature/simulate/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestPromises$$' -v ./applets/feature/simulate/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run TestDiskOnly -v ./applets/feature/simulate/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestEvents|TestHandOvers|TestReleases|TestTwins' -v ./applets/feature/simulate/sim -seeds $(SEEDS) -first $(FIRST)
+	go test -count=1 -timeout 0 -run 'TestSeeds$$' -v ./applets/feature/simulate/sim -seeds $(SEEDS) -first $(FIRST)
 
 clean: ## remove bin and dist
 	rm -rf bin dist
@@ -253,9 +253,9 @@ nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual mach
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon
 	RAPID_SEED=0 go test -count=1 -timeout 0 \
 		$$(go list -f '{{.ImportPath}} {{.TestImports}} {{.XTestImports}}' ./... | awk '/platform\/rapidtest/ {print $$1}')
-	go test -count=1 -timeout 0 ./internal/sim -long
-	go test -count=1 -timeout 0 ./internal/sim/clustersim ./internal/sim/phasim -seeds 400
-	go test -count=1 -timeout 0 -tags system -run TestVendors ./internal/admin/config/pacemaker/adopt -all
+	go test -count=1 -timeout 0 ./applets/feature/simulate/sim -long
+	go test -count=1 -timeout 0 ./internal/cluster/clustersim ./applets/ksys/phasim -seeds 400
+	go test -count=1 -timeout 0 -tags system -run TestVendors ./applets/feature/pacemaker/adopt -all
 	$(MAKE) lab-cases lab-postgres
 	$(MAKE) nemesis-planted nemesis
 	$(MAKE) oracle
@@ -278,7 +278,7 @@ test-host: tools ## a stage of test-system: the system tests on this machine's k
 RACE_SKIP := ^TestHostileNode_Memory$$
 # A simulation is one goroutine, so the detector only makes it slow. "make test" runs these,
 # and the scripts of "haobox config simulate" cover the code that runs several at once.
-SIMULATIONS := ./internal/sim $(addprefix ./internal/sim/,clustersim disksim phasim)
+SIMULATIONS := ./applets/feature/simulate/sim ./internal/cluster/clustersim ./applets/qdiskd/disksim ./applets/ksys/phasim
 # RACE_TAGS=integration leaves out the system tests.
 RACE_TAGS ?= system
 RACE_PACKAGES = $(filter-out $(SIMULATIONS),$(patsubst $(MODULE)/%,./%,$(patsubst $(MODULE),./,$(shell go list -tags=$(RACE_TAGS) $(PACKAGES)))))
@@ -297,8 +297,8 @@ KERNEL_MODULES := af_iucv,vsock_loopback,loop,softdog,veth,bridge,macvlan,bondin
 KERNEL_PACKAGES := busybox-static,lvm2,e2fsprogs,nfs-kernel-server,mount,iproute2,util-linux,coreutils
 # The packages that need the guest's kernel, or whose formats depend on the byte order.
 # With all tests the guest needs 20 minutes, so test-long runs those.
-KERNEL_TESTS ?= ./ ./applets/internal/scripttest ./platform/... ./applets/mkqdisk ./internal/quorumdisk/qdiskd/qdiskdhost \
-	$(addprefix ./internal/,services/agents/... services/catalog services/executor quorumdisk sim/disksim hypervisor/zvm/smapi cluster/codec)
+KERNEL_TESTS ?= ./ ./applets/internal/scripttest ./platform/... ./applets/qdiskd/cmd/mkqdisk ./applets/qdiskd/qdiskdhost \
+	./internal/cluster/codec $(addprefix ./applets/,rgmanager/agents/... rgmanager/catalog rgmanager/executor qdiskd/quorumdisk qdiskd/disksim fence_zvm/smapi)
 KERNEL_SKIP  ?= ^Test(Integration)?Scripts$$|^TestFS_
 test-kernel: tools ## a stage of nightly: tests as s390x on Debian's s390x kernel, under emulation
 	GOFLAGS='$(GOFLAGS) -tags=system' $(GATE) run -stage kernel -out bin/test/kernel.json -- \
@@ -359,7 +359,7 @@ lab-postgres: tools ## as root: the cases of PostgreSQL in each of LAYOUTS, with
 	done; exit $$status
 
 test-postgres: ## as root: the system tests of the agent postgres, with the version that the Debian SUITE has
-	go test -c -tags system -vet=off -o bin/postgres.test ./internal/services/postgres
+	go test -c -tags system -vet=off -o bin/postgres.test ./applets/rgmanager/postgres
 	tools/with-postgres '$(SUITE)' bin/postgres.test -test.timeout $(TEST_TIMEOUT)
 
 lab-all: tools ## as root: all cases of tools/lab/cases three times, and all pairs of faults; takes hours

@@ -25,12 +25,12 @@ const unknownText = "\x00"
 func TestAdvice_CommandsExist(t *testing.T) {
 	t.Parallel()
 	c, checked := newAdviceChecker(t), 0
-	for _, top := range []string{"applets", "internal", "platform"} {
+	for _, top := range []string{"applets", "conf", "internal", "platform"} {
 		err := filepath.WalkDir(top, func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
 			}
-			if path == "internal/admin/node/sharedstorage/relay.go" {
+			if path == "applets/haobox/node/sharedstorage/relay.go" {
 				return nil // Its text marks files on the nodes, so it cannot change.
 			}
 			files := token.NewFileSet()

@@ -55,16 +55,13 @@ func TestApplets_Table(t *testing.T) {
 	}
 }
 
-// TestApplets_Folders: a folder of applets is named exactly like its command, or holds
-// a family of small ones.
+// TestApplets_Folders: a product's folder has the name that users type.
 func TestApplets_Folders(t *testing.T) {
 	folders, err := os.ReadDir("applets")
 	if err != nil {
 		t.Fatal(err)
 	}
-	others := map[string]bool{
-		"applet": true, "internal": true, "ccstools": true, "fencetools": true, "ksystools": true, "rgtools": true,
-	}
+	others := map[string]bool{"applet": true, "internal": true, "feature": true}
 	for _, f := range folders {
 		if a, ok := applets.Find(f.Name()); f.IsDir() && !others[f.Name()] && (!ok || a.Name != f.Name()) {
 			t.Errorf("applets/%s is not a command", f.Name())

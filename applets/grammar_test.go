@@ -9,15 +9,15 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/config/explain"
-	"github.com/haobox/haobox/internal/admin/config/pacemaker"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/fencing"
-	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/internal/services/agents"
-	"github.com/haobox/haobox/internal/services/catalog"
+	"github.com/haobox/haobox/applets/feature/pacemaker"
+	"github.com/haobox/haobox/applets/fenced/fencing"
+	"github.com/haobox/haobox/applets/haobox/config/explain"
+	"github.com/haobox/haobox/applets/qdiskd/quorumdisk"
+	"github.com/haobox/haobox/applets/rgmanager/agents"
+	"github.com/haobox/haobox/applets/rgmanager/catalog"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -57,11 +57,11 @@ func TestGrammar_EffectOrWarning(t *testing.T) {
 	if again := effects(t, with(t, config.GrammarAttr{}, ""), rules); again != plain {
 		t.Fatalf("one file has two effects:\n%s\n%s", plain, again)
 	}
-	code := source(t, "internal/services/agents/*.go") + source(t, "internal/services/agents/*/*.go") +
-		source(t, "internal/services/catalog/*.go") + source(t, "internal/services/postgres/*.go") +
-		source(t, "internal/services/rivals/*.go") + source(t, "internal/config/resource/compare.go") +
-		source(t, "internal/config/resource/service.go") + source(t, "internal/config/resource/relations.go") +
-		source(t, "internal/config/resource/subdir.go") + source(t, "internal/config/resource/diskwarning.go")
+	code := source(t, "applets/rgmanager/agents/*.go") + source(t, "applets/rgmanager/agents/*/*.go") +
+		source(t, "applets/rgmanager/catalog/*.go") + source(t, "applets/rgmanager/postgres/*.go") +
+		source(t, "applets/rgmanager/rivals/*.go") + source(t, "conf/resource/compare.go") +
+		source(t, "conf/resource/service.go") + source(t, "conf/resource/relations.go") +
+		source(t, "conf/resource/subdir.go") + source(t, "conf/resource/diskwarning.go")
 	for _, a := range config.GrammarAttrs(rules) {
 		if a.Rule != nil && reaches(a, rules, code) {
 			continue

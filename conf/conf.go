@@ -5,10 +5,10 @@
 // and everything else that shows the metadata.
 package conf
 
-//go:generate go test ../internal/config/resource -run TestBuiltin_Table -update
-//go:generate go test ../internal/config/resource ../internal/config -update
-//go:generate go test -tags integration ../internal/admin/config/explain ../applets/rgtools -update
-//go:generate go test ../internal/console/luci -run TestOpenAPI -update
+//go:generate go test ./resource -run TestBuiltin_Table -update
+//go:generate go test ./resource ./config -update
+//go:generate go test -tags integration ../applets/haobox/config/explain ../applets/rgmanager/cmd/rgtools -update
+//go:generate go test ../applets/luci -run TestOpenAPI -update
 //go:generate go test ../man -update
 //go:generate go test ../applets/internal/doctest -run TestCommands -update
 

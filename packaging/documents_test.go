@@ -64,7 +64,7 @@ func shipped(t *testing.T) texts {
 			if path.Ext(name) == ".go" {
 				return !strings.HasSuffix(name, "_test.go")
 			}
-			return hasData && path.Ext(name) != ".md"
+			return hasData && path.Ext(name) != ".md" && !strings.Contains(name, "/testdata/")
 		}) {
 			if path.Ext(name) == ".go" {
 				text = stringLiterals(text)

@@ -11,16 +11,15 @@ on:
       - platform/**
       - tools/**
       - applets/luci/**
-      - applets/mkqdisk/**
-      - internal/**/machine/**
+      - applets/qdiskd/**
+      - applets/**/*wire.go
       - internal/**/*wire.go
-      - internal/admin/node/install/**
+      - applets/haobox/node/install/**
       - internal/cluster/codec/**
-      - internal/console/**
+      - applets/ricci/**
       - internal/daemon/**
-      - internal/hypervisor/zvm/smapi/**
-      - internal/quorumdisk/**
-      - internal/services/agents/**
+      - applets/fence_zvm/smapi/**
+      - applets/rgmanager/agents/**
 
 permissions:
   contents: read

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/haobox/haobox/internal/config/edit"
+	"github.com/haobox/haobox/conf/edit"
 )
 
 // fenceAgents returns the metadata of the installed fence agents, for "ccs --lsfenceopts [AGENT]". If there are

@@ -1,5 +1,5 @@
 // Package ccs is ccs(8): it shows and changes a cluster.conf, every part of it.
-// What each option does is in internal/config/edit.
+// What each option does is in conf/edit.
 package ccs
 
 import (
@@ -17,15 +17,15 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/haobox/config/explain"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/config/explain"
+	"github.com/haobox/haobox/applets/ricci/client"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/edit"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/edit"
-	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"

@@ -14,10 +14,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/haobox/haobox/applets/ricci"
+	"github.com/haobox/haobox/applets/ricci/client"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/configapply"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/argv"

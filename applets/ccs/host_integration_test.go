@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/applets/ccs"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/applets/ricci/nodetest"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/platformtest"
 )

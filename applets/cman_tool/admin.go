@@ -7,8 +7,8 @@ import (
 	"io"
 	"strconv"
 
+	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/applets/internal/layout"
-	"github.com/haobox/haobox/internal/admin/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/engine"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/corosync"

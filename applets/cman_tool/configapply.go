@@ -12,14 +12,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/applets/haobox/node/lifecycle"
 	"github.com/haobox/haobox/applets/internal/assemble"
-	"github.com/haobox/haobox/internal/admin/node/lifecycle"
+	"github.com/haobox/haobox/applets/ricci/client"
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/membership"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 

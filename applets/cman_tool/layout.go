@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
 )
 
 // protocolVersion is what cman 3 printed as its version; scripts compare it.

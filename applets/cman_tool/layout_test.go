@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 

@@ -6,14 +6,14 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/feature/pacemaker/adopt"
+	"github.com/haobox/haobox/applets/feature/pacemaker/compare"
+	"github.com/haobox/haobox/applets/haobox/setup"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/config/pacemaker/adopt"
-	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
-	"github.com/haobox/haobox/internal/admin/config/pacemaker/compare"
-	"github.com/haobox/haobox/internal/admin/setup"
+	"github.com/haobox/haobox/conf/corosyncconf"
+	"github.com/haobox/haobox/internal/cib"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
 // runAdoption is "haobox config import" with --adopt or --undo. An adoption takes over a running Pacemaker cluster,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/cluster/backup"
+	"github.com/haobox/haobox/applets/haobox/cluster/backup"
 	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/platform/proc"
 )

@@ -13,8 +13,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/applets/haobox/nodeapi"
+	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/exit"

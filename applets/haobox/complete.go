@@ -7,8 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/monitor/status"
 )
 
 // completeCommand is what the completion of bash, zsh and fish calls: "haobox complete WORD... CURRENT". The words

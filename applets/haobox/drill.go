@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/drill"
+	"github.com/haobox/haobox/applets/feature/drill"
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // drillCommand makes "haobox drill", which tests a failover on the real cluster.

@@ -12,13 +12,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/monitor/status"
-	"github.com/haobox/haobox/internal/admin/node/lifecycle"
-	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
-	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/applets/haobox/monitor/status"
+	"github.com/haobox/haobox/applets/haobox/node/lifecycle"
+	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
+	"github.com/haobox/haobox/applets/haobox/service"
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 

@@ -5,10 +5,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/config/explain"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/config/explain"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 

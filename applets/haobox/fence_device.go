@@ -10,10 +10,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/fencedevice"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/fencedevice"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/argv"
 )

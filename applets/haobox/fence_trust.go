@@ -11,8 +11,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/fencedevice"
-	"github.com/haobox/haobox/internal/hypervisor/driver"
+	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
+	"github.com/haobox/haobox/applets/haobox/fencedevice"
 	"github.com/haobox/haobox/internal/util/prompt"
 )
 

@@ -3,8 +3,8 @@ package haobox
 import (
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/node/maintenance"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/node/maintenance"
 )
 
 // idle is "haobox node idle NODE": a person confirms that a member of the cluster

@@ -8,13 +8,13 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/feature/pacemaker/compare"
+	"github.com/haobox/haobox/applets/feature/pacemaker/convert"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/config/pacemaker/cib"
-	"github.com/haobox/haobox/internal/admin/config/pacemaker/compare"
-	"github.com/haobox/haobox/internal/admin/config/pacemaker/convert"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/internal/cib"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )

@@ -5,8 +5,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/security/rekey"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/security/rekey"
 )
 
 // securityCommands manage the key of the cluster, its secrets, and the clients that it trusts.

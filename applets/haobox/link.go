@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/cluster/link"
+	"github.com/haobox/haobox/applets/haobox/cluster/link"
 )
 
 // linkCommands are the subcommands of "haobox cluster link".

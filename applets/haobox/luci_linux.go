@@ -6,7 +6,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/console/luci/lucihost"
+	"github.com/haobox/haobox/applets/luci/lucihost"
 )
 
 // luciCommands is "haobox cluster luci enable" and "haobox cluster luci disable". luci is the web console, and ricci

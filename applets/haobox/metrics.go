@@ -6,9 +6,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/monitor/alerting"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/monitor/alerting"
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 )
 
 // metricsCommands are the subcommands of "haobox cluster metrics".

@@ -9,9 +9,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/node/maintenance"
+	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/node/maintenance"
-	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 

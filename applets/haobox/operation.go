@@ -19,7 +19,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
+	"github.com/haobox/haobox/applets/haobox/nodeapi/longop"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 )

@@ -10,12 +10,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
-	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/shell"

@@ -3,7 +3,7 @@ package haobox
 import (
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/applets/haobox/service"
 )
 
 // promote is "haobox service promote".

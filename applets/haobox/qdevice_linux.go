@@ -10,7 +10,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/quorum/qdevice"
+	"github.com/haobox/haobox/applets/haobox/quorum/qdevice"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/proc"

@@ -9,8 +9,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/quorumdisk"
-	"github.com/haobox/haobox/internal/quorumdisk/device"
+	"github.com/haobox/haobox/applets/qdiskd/device"
+	"github.com/haobox/haobox/applets/qdiskd/quorumdisk"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/quorum/qdisk"
+	"github.com/haobox/haobox/applets/haobox/quorum/qdisk"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 

@@ -14,9 +14,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/cluster/backup"
+	"github.com/haobox/haobox/applets/haobox/setup"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/cluster/backup"
-	"github.com/haobox/haobox/internal/admin/setup"
 )
 
 // restore is "haobox cluster restore FILE".

@@ -9,8 +9,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/node/lifecycle"
-	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
+	"github.com/haobox/haobox/applets/haobox/node/lifecycle"
+	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/shell"
 )

@@ -15,8 +15,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/monitor/status"
-	"github.com/haobox/haobox/internal/admin/roll"
+	"github.com/haobox/haobox/applets/feature/roll"
+	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 )

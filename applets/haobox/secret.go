@@ -7,9 +7,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/nodeapi/clusterops"
-	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )

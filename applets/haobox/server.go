@@ -13,9 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/luci/remote"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/console/remote"
 )
 
 // machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.

@@ -21,11 +21,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/applets/rgmanager/availability"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/services/availability"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"

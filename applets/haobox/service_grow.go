@@ -5,7 +5,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
 )

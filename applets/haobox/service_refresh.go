@@ -7,7 +7,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/internal/admin/service"
+	"github.com/haobox/haobox/applets/haobox/service"
 )
 
 func (sc serviceCommands) serviceFreeze() *cli.Command {

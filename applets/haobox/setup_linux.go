@@ -10,16 +10,16 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/fenced/hypervisor"
+	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
+	"github.com/haobox/haobox/applets/haobox/monitor/status"
+	"github.com/haobox/haobox/applets/haobox/setup"
+	"github.com/haobox/haobox/applets/haobox/setup/invitation"
 	"github.com/haobox/haobox/applets/internal/assemble"
-	"github.com/haobox/haobox/internal/admin/monitor/status"
-	"github.com/haobox/haobox/internal/admin/setup"
-	"github.com/haobox/haobox/internal/admin/setup/invitation"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/hypervisor"
-	"github.com/haobox/haobox/internal/hypervisor/driver"
 	"github.com/haobox/haobox/platform/argv"
 )
 

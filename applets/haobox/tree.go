@@ -11,11 +11,11 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/haobox/demo"
-	"github.com/haobox/haobox/applets/haobox/doctor"
-	"github.com/haobox/haobox/applets/haobox/install"
-	"github.com/haobox/haobox/applets/haobox/report"
-	"github.com/haobox/haobox/applets/haobox/simulate"
+	"github.com/haobox/haobox/applets/feature/demo"
+	"github.com/haobox/haobox/applets/feature/simulate"
+	"github.com/haobox/haobox/applets/haobox/cmd/doctor"
+	"github.com/haobox/haobox/applets/haobox/cmd/install"
+	"github.com/haobox/haobox/applets/haobox/cmd/report"
 )
 
 // commands returns the top level, in the order of the help. To keep the help short, put a new command under one of the

@@ -5,9 +5,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/feature/libvirt"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/hypervisor/libvirt"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/hypervisor/libvirt"
+	"github.com/haobox/haobox/applets/feature/libvirt"
 )
 
 // virshEvents are lines in the format of virsh 9.0, with and without --timestamp.

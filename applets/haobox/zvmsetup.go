@@ -10,9 +10,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/fence_zvm/zvmsetup"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/hypervisor/zvm/zvmsetup"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/exit"
 )
 

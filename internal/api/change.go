@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/conf/confchange"
 )
 
 // ApplyOptions say how a cluster.conf is brought into force.

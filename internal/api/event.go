@@ -5,8 +5,8 @@ import (
 	"path"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
 )
 
 // EventKind says what an event is. The words are in the files of the history, so a kind keeps its word. Kinds of

@@ -3,7 +3,7 @@ package api
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/conf/whatif"
 )
 
 // ForecastRequest is the body of POST /v1/forecast.

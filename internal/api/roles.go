@@ -7,7 +7,7 @@ package api
 import (
 	"context"
 
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/conf/resource"
 )
 
 // Replication is the state of the data below a service with <promote>.

@@ -22,10 +22,10 @@ import (
 
 // routeFolders says which daemons serve the routes that a folder registers.
 var routeFolders = map[string][]api.Daemon{
-	"daemon":                           {api.RGManager, api.Fenced, api.Qdiskd, api.Agents},
-	"services/rgmanager/rgmanagerhost": {api.RGManager},
-	"fencing/fenced/fencedhost":        {api.Fenced},
-	"quorumdisk/qdiskd/qdiskdhost":     {api.Qdiskd},
+	"internal/daemon":                 {api.RGManager, api.Fenced, api.Qdiskd, api.Agents},
+	"applets/rgmanager/rgmanagerhost": {api.RGManager},
+	"applets/fenced/fencedhost":       {api.Fenced},
+	"applets/qdiskd/qdiskdhost":       {api.Qdiskd},
 }
 
 // anyDaemon is the argument of the methods that take a Daemon.
@@ -58,11 +58,11 @@ type route struct {
 	pattern string
 }
 
-// registeredRoutes returns the patterns that the source of a folder of internal gives to HandleFunc.
+// registeredRoutes returns the patterns that the source of a folder gives to HandleFunc.
 func registeredRoutes(t *testing.T, folder string) (patterns []string) {
 	t.Helper()
 	call := regexp.MustCompile(`(?m)^\s*[\w.]+\.HandleFunc\(\s*"([A-Z]+ /v\d/[^"]+)"`)
-	files, _ := filepath.Glob("../" + folder + "/*.go") // the pattern is well-formed
+	files, _ := filepath.Glob("../../" + folder + "/*.go") // the pattern is well-formed
 	for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
 		text, err := os.ReadFile(file)
 		if err != nil {

@@ -73,7 +73,7 @@ func loadTree(t *testing.T) *tree {
 	tr := &tree{fset: token.NewFileSet(), packages: map[string]*types.Package{}, info: &types.Info{
 		Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{},
 	}}
-	for _, top := range []string{"applets", "internal", "platform"} {
+	for _, top := range []string{"applets", "conf", "internal", "platform"} {
 		err := filepath.WalkDir(root+top, func(dir string, e fs.DirEntry, err error) error {
 			if err != nil || !e.IsDir() {
 				return err

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // Status is the answer to GET /v1/status of rgmanager: the cluster as one node sees it.

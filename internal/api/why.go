@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/conf/whatif"
 )
 
 // Why is the answer to GET /v1/why?service=NAME.

@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/platform/platformtest"
 )

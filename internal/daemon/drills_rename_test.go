@@ -5,8 +5,8 @@ package daemon
 import (
 	"testing"
 
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
 )
 
 func TestDrillResults_FollowARename(t *testing.T) {

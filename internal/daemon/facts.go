@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/stayout"
-	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
 )

@@ -14,8 +14,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/fold"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/syslog"

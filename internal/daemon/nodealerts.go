@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/uptime"

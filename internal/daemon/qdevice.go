@@ -6,8 +6,8 @@ import (
 	"context"
 	"regexp"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
 )

@@ -12,8 +12,8 @@ import (
 	"os"
 	"path"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/reserve"
 	"github.com/haobox/haobox/platform/transport"

@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

@@ -19,8 +19,8 @@ import (
 	"path"
 	"slices"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/sbd"

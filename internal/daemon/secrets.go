@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	webhooks "github.com/standard-webhooks/standard-webhooks/libraries/go"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/keystore"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"

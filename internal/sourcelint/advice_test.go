@@ -18,7 +18,7 @@ var (
 
 // unquotedName finds a command in a message that would break when it is pasted, if a name has a blank or an ampersand.
 func unquotedName(file string, n ast.Node) string {
-	if strings.HasPrefix(file, "applets/haobox/demo/") { // It chooses its own names.
+	if strings.HasPrefix(file, "applets/feature/demo/") { // It chooses its own names.
 		return ""
 	}
 	for _, name := range namesInCommands(n) {

@@ -21,7 +21,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -41,7 +41,7 @@ var targets = []struct {
 }
 
 // A rule forbids packages to others. Names are relative to the module for our
-// own packages ("internal/hypervisor/zvm/smapi"); "x/..." is x and everything below it.
+// own packages ("applets/fence_zvm/smapi"); "x/..." is x and everything below it, and "*" is any one folder.
 type rule struct {
 	from, except []string
 	// target is "" for all or "os".
@@ -56,58 +56,68 @@ type rule struct {
 
 // support are the packages that only tests import: those whose names, or the
 // names of a folder above, end in "test" (cmdtest, corotest), and testskip.
-// Applets have the names of their commands (rg_test).
 var support = []string{"*test", "platform/testskip"}
 
-// floors are the subjects of internal, from the bottom (docs/design.md).
+// floors are the folders of the tree, from the bottom (docs/design.md). A package is on the first floor that names it.
 var floors = [][]string{
-	{"util"}, {"config"}, {"cluster"}, {"api"}, {"statuspage"}, {"daemon"},
-	{"services", "fencing", "quorumdisk", "ksys"},
-	{"hypervisor"}, {"admin"}, {"console"}, {"sim"},
+	{"internal/util"}, {"conf"}, {"internal/cluster", "internal/cib"}, {"internal/api"},
+	{"internal/statuspage", "internal/agentproto"}, {"internal/daemon"},
+	{"applets/rgmanager", "applets/fenced", "applets/qdiskd", "applets/ksys"},
+	{"applets/fence_zvm"}, {"applets/haobox"}, {"applets/ricci"}, {"applets/luci"},
 }
 
-// serviceLayers are the packages of services that make rgmanager, from the bottom.
-var serviceLayers = []string{"scheduler", "record", "state", "executor/local", "executor", "rgmanager",
-	"rgmanager/rgmanagerhost"}
+// commands are the command lines. They put the products together, so they stand above the floors.
+var commands = []string{
+	"applets", "applets/*/cmd/...", "applets/haobox", "applets/ccs/...", "applets/cman_tool", "applets/internal/...",
+	"applets/feature/*/cmd/...", "applets/feature/demo", "applets/feature/simulate",
+}
+
+// serviceLayers are the packages that make rgmanager, from the bottom.
+var serviceLayers = []string{"/scheduler", "/record", "/state", "/executor/local", "/executor", "", "/rgmanagerhost"}
 
 // deciders are the packages that decide. They get the time, files and connections handed in, so the simulator can run
 // them.
 var deciders = []string{
-	"internal/config/...", "internal/cluster", "internal/cluster/codec", "internal/daemon/alert",
-	"internal/statuspage", "internal/fencing", "internal/fencing/method", "internal/fencing/fenced",
-	"internal/ksys",
-	"internal/quorumdisk", "internal/quorumdisk/qdiskd", "internal/services/scheduler", "internal/services/state",
-	"internal/services/record", "internal/services/executor/...", "internal/services/rgmanager",
-	"internal/services/healthcheck", "internal/services/availability", "internal/services/inventorydiff",
+	"conf/...", "internal/cluster", "internal/cluster/codec", "internal/daemon/alert", "internal/statuspage",
+	"applets/fenced", "applets/fenced/fencing", "applets/fenced/method", "applets/ksys",
+	"applets/qdiskd", "applets/qdiskd/quorumdisk",
+	"applets/rgmanager", "applets/rgmanager/scheduler", "applets/rgmanager/state", "applets/rgmanager/record",
+	"applets/rgmanager/executor/...", "applets/rgmanager/healthcheck", "applets/rgmanager/availability",
+	"applets/rgmanager/inventorydiff",
 }
 
 // simulators stand in for a cluster or a part of it.
-var simulators = []string{"internal/sim/..."}
+var simulators = []string{
+	"applets/feature/simulate/...", "applets/fence_zvm/smapid", "applets/fence_zvm/zvmsim/...",
+	"applets/fence_zvm/hmcsim", "applets/ksys/phasim", "applets/qdiskd/disksim", "internal/cluster/clustersim",
+}
 
 // proxyUsers are the packages that may use a proxy: for webhooks, for single sign-on, and for a command on an
 // administrator's computer that calls luci.
 var proxyUsers = []string{
-	"internal/daemon", "internal/admin/monitor/alerting", "applets/luci", "internal/console/remote",
+	"internal/daemon", "applets/haobox/monitor/alerting", "applets/luci/cmd/luci", "applets/luci/remote",
 }
 
-// layerRules let a subject import only lower floors, and a layer of services only lower layers.
+// layerRules let a folder import only lower floors, and a layer of rgmanager only lower layers.
 func layerRules() (all []rule) {
-	var below []string
+	below := []string{"applets/feature/...", "applets/fenced/hypervisor/..."}
 	for _, floor := range floors {
-		var subjects []string
+		var folders []string
 		for _, name := range floor {
-			subject := "internal/" + name + "/..."
-			subjects = append(subjects, subject)
-			all = append(all, rule{from: []string{subject}, except: support, direct: true,
-				forbidden: []string{"internal/..."}, allowed: append([]string{subject}, below...),
-				why: "a subject imports only lower floors; those of one floor talk through api"})
+			folder := name + "/..."
+			folders = append(folders, folder)
+			all = append(all, rule{from: []string{folder}, direct: true,
+				except:    slices.Concat(support, commands, simulators, []string{"applets/fenced/hypervisor"}),
+				forbidden: []string{"applets/...", "conf/...", "internal/..."},
+				allowed:   append([]string{folder}, below...),
+				why:       "a folder imports only lower floors; the daemons talk through api"})
 		}
-		below = append(below, subjects...)
+		below = append(below, folders...)
 	}
 	for i, layer := range serviceLayers {
-		r := rule{from: []string{"internal/services/" + layer}, why: "a layer of services imports only lower layers"}
+		r := rule{from: []string{"applets/rgmanager" + layer}, why: "a layer of rgmanager imports only lower layers"}
 		for _, above := range serviceLayers[i+1:] {
-			r.forbidden = append(r.forbidden, "internal/services/"+above)
+			r.forbidden = append(r.forbidden, "applets/rgmanager"+above)
 		}
 		all = append(all, r)
 	}
@@ -117,26 +127,26 @@ func layerRules() (all []rule) {
 var rules = append(layerRules(), []rule{
 	{from: []string{"platform"}, forbidden: []string{"./..."},
 		why: "the seam types stand below everything"},
-	{from: []string{"platform/..."}, forbidden: []string{"internal/...", "applets/..."},
+	{from: []string{"platform/..."}, forbidden: []string{"internal/...", "applets/...", "conf/..."},
 		why: "a leaf of platform knows the system and no rule of clusters"},
-	{from: []string{"internal/..."}, except: support, forbidden: []string{"applets/...", "github.com/urfave/..."},
-		why: "a subject knows nothing of the commands that use it, or of their command lines"},
+	{from: []string{"internal/...", "conf/..."}, except: support, forbidden: []string{"applets/..."},
+		why: "what several products share knows none of them"},
+	{from: []string{"./..."}, except: slices.Concat(support, commands, []string{"."}),
+		forbidden: append([]string{"github.com/urfave/..."}, commands...),
+		why:       "only a command knows command lines"},
 	{from: deciders, forbidden: []string{"platform/..."}, allowed: []string{"platform"},
 		why: "a package that decides declares what it needs as an interface"},
 	{from: deciders, direct: true,
 		forbidden: []string{"net", "net/http", "crypto/tls", "os/...", "syscall", "unsafe", "golang.org/x/sys/..."},
 		why:       "a package that decides makes no system calls"},
-	{from: []string{"applets/..."}, except: []string{"applets", "applets/haobox"}, forbidden: []string{"applets/..."},
-		allowed: []string{"applets/applet", "applets/internal/..."},
-		why: "applets never import each other; what they share moves down to internal, " +
-			"or is assembly in applets/internal"},
-	{from: []string{"applets/haobox"}, forbidden: []string{"applets/..."},
-		allowed: []string{"applets/applet", "applets/internal/...", "applets/haobox/..."},
-		why:     "haobox imports its own subcommands and no other applet"},
-	{from: []string{"applets/haobox"}, forbidden: simulators, direct: true,
-		why: "of haobox's subcommands, only demo and simulate use a simulator"},
-	{from: []string{"applets/fenced", "applets/qdiskd"},
-		forbidden: []string{"internal/admin/...", "internal/console/..."},
+	{from: []string{"applets/*/cmd/...", "applets/ccs/...", "applets/cman_tool"},
+		forbidden: []string{"applets/*/cmd/...", "applets/haobox"},
+		why:       "commands never import each other; what they share moves down, or is in applets/internal"},
+	{from: []string{"applets/haobox"}, forbidden: []string{"applets/*/cmd/..."},
+		allowed: []string{"applets/haobox/cmd/..."},
+		why:     "haobox imports its own subcommands and no other command"},
+	{from: []string{"applets/fenced/cmd/fenced", "applets/qdiskd/cmd/qdiskd"},
+		forbidden: []string{"applets/haobox/...", "applets/ricci/...", "applets/luci/..."},
 		why:       "fencing and quorum never need the code that administers a node"},
 	{from: []string{"applets/applet"}, forbidden: []string{"./..."}, allowed: []string{"platform"},
 		why: "the contract imports nothing but the seam types"},
@@ -148,8 +158,8 @@ var rules = append(layerRules(), []rule{
 		why: "what tests need is not a part of the product"},
 	{from: []string{"./..."},
 		except: slices.Concat(support, simulators,
-			[]string{".", "applets", "applets/haobox", "applets/haobox/demo", "applets/haobox/simulate",
-				"applets/phasim", "applets/smapid"}),
+			[]string{".", "applets", "applets/haobox", "applets/feature/demo",
+				"applets/ksys/cmd/phasim", "applets/fence_zvm/cmd/smapid"}),
 		forbidden: simulators,
 		why: "what runs in production cannot reach a simulator; " +
 			"applets that are simulators can, and haobox config simulate and demo"},
@@ -226,7 +236,7 @@ func full(name string) string {
 	case name == "./...":
 		return module + "/..."
 	}
-	for _, room := range []string{"applets", "internal", "platform"} {
+	for _, room := range []string{"applets", "conf", "internal", "platform"} {
 		if name == room || strings.HasPrefix(name, room+"/") {
 			return module + "/" + name
 		}
@@ -235,11 +245,11 @@ func full(name string) string {
 }
 
 // matches reports whether the import path is one of the names. "*test" is every
-// package of ours, applets excepted, whose name or folder ends in "test".
+// package of ours whose name or folder ends in "test".
 func matches(path string, names []string) bool {
 	for _, n := range names {
 		if end, ok := strings.CutPrefix(n, "*"); ok {
-			if ours(path) && !strings.HasPrefix(path, module+"/applets/") &&
+			if ours(path) &&
 				slices.ContainsFunc(strings.Split(strings.TrimPrefix(path, module), "/"), func(e string) bool {
 					return strings.HasSuffix(e, end)
 				}) {
@@ -247,9 +257,12 @@ func matches(path string, names []string) bool {
 			}
 			continue
 		}
-		n = full(n)
-		if head, ok := strings.CutSuffix(n,
-			"/..."); ok && (path == head || strings.HasPrefix(path, head+"/")) || path == n {
+		head, below := strings.CutSuffix(full(n), "/...")
+		parts := strings.Split(path, "/")
+		if depth := strings.Count(head, "/") + 1; below && len(parts) > depth {
+			parts = parts[:depth]
+		}
+		if ok, _ := filepath.Match(head, strings.Join(parts, "/")); ok { // Our patterns are well-formed.
 			return true
 		}
 	}
@@ -333,35 +346,39 @@ func TestDeps(t *testing.T) {
 // another package.
 func TestDeps_RulesBite(t *testing.T) {
 	t.Parallel()
-	in := func(name string) string { return module + "/internal/" + name }
-	all := map[string]*listed{
-		in("config"):             {Imports: []string{"fmt", in("util/a")}},
-		in("util/a"):             {Imports: []string{module + "/platform/proc"}},
-		in("api"):                {Imports: []string{in("config"), in("daemon")}},
-		in("fencing/fenceexec"):  {Imports: []string{in("api"), in("services/agents")}},
-		in("services/scheduler"): {Imports: []string{in("services/state")}},
-		in("ksys"):               {Imports: []string{"os/exec"}},
-		in("admin/a"):            {Imports: []string{"os/user"}},
-		in("hypervisor/a"):       {Imports: []string{in("util/webproxy")}},
-		"fmt":                    {Standard: true, Imports: []string{"os/exec"}},
-		module + "/applets/one":  {Imports: []string{module + "/applets/applet", module + "/applets/two"}},
-		module + "/applets/two":  {Imports: []string{module + "/applets/applet"}},
+	all := map[string]*listed{"fmt": {Standard: true, Imports: []string{"os/exec"}}}
+	for from, imports := range map[string][]string{
+		"conf/config":                 {"fmt", "internal/util/a"},
+		"internal/util/a":             {"platform/proc"},
+		"internal/api":                {"conf/config", "internal/daemon"},
+		"applets/fenced/fenceexec":    {"internal/api", "applets/rgmanager/agents"},
+		"applets/rgmanager/scheduler": {"applets/rgmanager/state"},
+		"applets/ksys":                {"os/exec"},
+		"applets/haobox/a":            {"os/user"},
+		"applets/haobox/b":            {"github.com/urfave/cli/v2"},
+		"applets/fence_zvm/a":         {"internal/util/webproxy"},
+		"applets/ksys/cmd/one":        {"applets/applet", "applets/luci/cmd/two"},
+		"applets/luci/cmd/two":        {"applets/applet"},
+	} {
+		all[full(from)] = new(listed)
+		for _, name := range imports {
+			all[full(from)].Imports = append(all[full(from)].Imports, full(name))
+		}
 	}
 	var got []string
 	for _, r := range rules {
 		got = append(got, r.violations(all)...)
 	}
 	want := []string{
-		"config -> util/a -> " + module + "/platform/proc", "api imports daemon",
-		"fencing/fenceexec imports services/agents", "services/scheduler imports services/state",
-		"ksys imports os/exec",
-		"applets/one imports " + module + "/applets/two", "admin/a imports os/user",
-		"hypervisor/a imports util/webproxy",
+		"conf/config -> internal/util/a -> platform/proc", "internal/api imports internal/daemon",
+		"fenceexec imports applets/rgmanager/agents", "scheduler imports applets/rgmanager/state",
+		"ksys imports os/exec", "cmd/one imports applets/luci/cmd/two", "haobox/a imports os/user",
+		"haobox/b imports github.com/urfave/cli/v2", "fence_zvm/a imports internal/util/webproxy",
 	}
 	if len(got) != len(want) {
 		t.Errorf("got %d violations, want %d:\n%s", len(got), len(want), strings.Join(got, "\n"))
 	}
-	text := strings.ReplaceAll(strings.Join(got, "\n"), module+"/internal/", "")
+	text := strings.ReplaceAll(strings.Join(got, "\n"), module+"/", "")
 	for _, w := range want {
 		if !strings.Contains(text, w) {
 			t.Errorf("not found: %s\n%s", w, text)
@@ -395,26 +412,24 @@ func TestDeps_List(t *testing.T) {
 	goldentest.Compare(t, "testdata/deps.txt", got)
 }
 
-// TestDeps_Subjects checks that each folder of internal has a floor, and a row in docs/design.md.
-func TestDeps_Subjects(t *testing.T) {
+// TestDeps_Floors checks that the rules of the floors reach each folder of internal, and each product.
+func TestDeps_Floors(t *testing.T) {
 	t.Parallel()
-	folders, err := fs.ReadDir(tree, "internal")
-	page, pageErr := fs.ReadFile(tree, "docs/design.md")
-	if err := errors.Join(err, pageErr); err != nil {
-		t.Fatal(err)
-	}
-	var names []string
-	for _, f := range folders {
-		if f.Name() == "sourcelint" { // It has only tests, and is no subject.
-			continue
+	// These have only tests or the types of the table, or their own rules.
+	others := []string{"internal/sourcelint", "applets/applet", "applets/feature"}
+	for _, above := range []string{"applets", "internal"} {
+		folders, err := fs.ReadDir(tree, above)
+		if err != nil {
+			t.Fatal(err)
 		}
-		names = append(names, f.Name())
-		if !bytes.Contains(page, []byte("| [`"+f.Name()+"`](../internal/"+f.Name()+") |")) {
-			t.Errorf("docs/design.md has no row for %s", f.Name())
+		for _, f := range folders {
+			name := above + "/" + f.Name()
+			known := slices.Contains(slices.Concat(floors...), name) || slices.Contains(others, name) ||
+				matches(full(name), commands)
+			if f.IsDir() && !known {
+				t.Errorf("%s is on no floor", name)
+			}
 		}
-	}
-	if want := slices.Sorted(slices.Values(slices.Concat(floors...))); !slices.Equal(names, want) {
-		t.Errorf("internal has %v, and the floors have %v", names, want)
 	}
 }
 
@@ -426,28 +441,28 @@ var impure = []string{
 
 // routeTables are the packages that may spell out a route of our control sockets.
 var routeTables = []string{
-	"internal/api", "internal/daemon", "internal/fencing/fenced/fencedhost", "internal/quorumdisk/qdiskd/qdiskdhost",
-	"internal/services/rgmanager/rgmanagerhost", "internal/sim/smapid", "internal/util/rpc",
+	"internal/api", "internal/daemon", "applets/fenced/fencedhost", "applets/qdiskd/qdiskdhost",
+	"applets/rgmanager/rgmanagerhost", "applets/fence_zvm/smapid", "internal/util/rpc",
 }
 
 // selfStarters are the packages that may start our own binary, with what they start. All others call the function.
 var selfStarters = map[string]string{
-	"applets/haobox/demo":                       "the daemons and commands that it shows",
-	"applets/ksystools":                         "nothing: it links the scripts to the binary",
-	"applets/phasim":                            "nothing: it links the simulated commands to the binary",
-	"applets/rgtools":                           "resource agents",
-	"internal/admin/node/install":               "nothing: it copies the binary",
-	"internal/admin/cluster/report":             "the commands whose output a support case wants",
-	"internal/admin/roll":                       "the command's unit, which must outlive an update of the daemons",
-	"internal/admin/node/sharedstorage":         "nothing: it names the binary in a file",
-	"internal/admin/setup/invitation":           "ricci, where no systemd starts it",
-	"internal/daemon":                           "nothing: it notices that the binary was replaced",
-	"internal/fencing/fenceexec":                "fence agents",
-	"internal/services/agents":                  "a part of an agent that may hang",
-	"internal/services/agents/ocf":              "nothing: it links crm_attribute and the like to the binary",
-	"internal/services/rgmanager/rgmanagerhost": "the guard that outlives a hung rgmanager",
-	"internal/services/resourceexec":            "resource agents",
-	"platform/proc":                             "a daemon in the background, and the launcher of its programs",
+	"applets/feature/demo":              "the daemons and commands that it shows",
+	"applets/ksys/cmd/ksystools":        "nothing: it links the scripts to the binary",
+	"applets/ksys/cmd/phasim":           "nothing: it links the simulated commands to the binary",
+	"applets/rgmanager/cmd/rgtools":     "resource agents",
+	"applets/haobox/node/install":       "nothing: it copies the binary",
+	"applets/haobox/cluster/report":     "the commands whose output a support case wants",
+	"applets/feature/roll":              "the command's unit, which must outlive an update of the daemons",
+	"applets/haobox/node/sharedstorage": "nothing: it names the binary in a file",
+	"applets/haobox/setup/invitation":   "ricci, where no systemd starts it",
+	"internal/daemon":                   "nothing: it notices that the binary was replaced",
+	"applets/fenced/fenceexec":          "fence agents",
+	"applets/rgmanager/agents":          "a part of an agent that may hang",
+	"applets/rgmanager/agents/ocf":      "nothing: it links crm_attribute and the like to the binary",
+	"applets/rgmanager/rgmanagerhost":   "the guard that outlives a hung rgmanager",
+	"applets/rgmanager/resourceexec":    "resource agents",
+	"platform/proc":                     "a daemon in the background, and the launcher of its programs",
 }
 
 // sourceFault says which rule a piece of source in a package breaks, or returns "".
@@ -473,7 +488,7 @@ func sourceFault(pkg string, n ast.Node) string {
 }
 
 // runsAgents matches the packages in which the end of a limit fails a resource.
-var runsAgents = regexp.MustCompile(`^internal/services/(agents|postgres|runner)`)
+var runsAgents = regexp.MustCompile(`^applets/rgmanager/(agents|postgres)`)
 
 var route = regexp.MustCompile(`^"([A-Z]+ )?/v1/`)
 
@@ -522,7 +537,7 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 func TestDeps_Sources(t *testing.T) {
 	t.Parallel()
 	fset, seen := token.NewFileSet(), 0
-	for _, folder := range []string{"applets", "internal", "platform"} {
+	for _, folder := range []string{"applets", "conf", "internal", "platform"} {
 		err := fs.WalkDir(tree, folder, func(name string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(name, ".go") || strings.HasSuffix(name, "_test.go") ||
 				matches(full(filepath.Dir(name)), support) {
@@ -556,7 +571,7 @@ func TestDeps_SourceRulesBite(t *testing.T) {
 		`e.Get("recovery")`: 1, `n.Value(resource.AttrDomain)`: 1, `e.Get("mountpoint")`: 0,
 		`if n := f(); n > 1 {}`: 0, `if n, err = f(); err != nil {}`: 0,
 	} {
-		faults, err := sourceFaults(token.NewFileSet(), "internal/fencing/a.go", "package p; func f() {"+body+"}")
+		faults, err := sourceFaults(token.NewFileSet(), "applets/fenced/a.go", "package p; func f() {"+body+"}")
 		if err != nil || len(faults) != want {
 			t.Errorf("%s: %q, %v; want %d faults", body, faults, err, want)
 		}
@@ -565,14 +580,17 @@ func TestDeps_SourceRulesBite(t *testing.T) {
 
 // agentNamers are the files and folders that may know a fence agent by its name, with the reason.
 var agentNamers = map[string]string{
-	"internal/config/fenceagent.go": "the table",
-	"internal/hypervisor":           "the drivers",
-	"internal/config/fenceibmz.go":  "the rules for devices of the HMC in cluster.conf",
-	"internal/config/zvmaddress.go": "the rules for devices of z/VM in cluster.conf",
-	"internal/admin/config/rhel6":   "what has changed for each agent since RHEL 6",
-	"internal/sim":                  "the simulators",
+	"conf/config/fenceagent.go":     "the table",
+	"applets/fence_zvm":             "its driver and its simulator",
+	"applets/feature/hmc":           "its driver",
+	"applets/feature/libvirt":       "its driver",
+	"applets/fenced/hypervisor":     "the drivers",
+	"conf/config/fenceibmz.go":      "the rules for devices of the HMC in cluster.conf",
+	"conf/config/zvmaddress.go":     "the rules for devices of z/VM in cluster.conf",
+	"applets/haobox/config/rhel6":   "what has changed for each agent since RHEL 6",
+	"applets/feature/simulate":      "the simulators",
 	"applets/table.go":              "the names of the commands",
-	"applets/fencetools":            "their command lines",
+	"applets/fenced/cmd/fencetools": "their command lines",
 }
 
 // namesAgent reports whether a piece of source is the name of a hypervisor's fence agent, or a constant for one.
@@ -599,7 +617,7 @@ func TestDeps_AgentNames(t *testing.T) {
 	t.Parallel()
 	const source = `package p; var _ = []any{"fence_libvirt", config.AgentLPAR, zvm.IP, "see fence_zvmip(8)"}`
 	for file, want := range map[string]int{
-		"internal/admin/monitor/doctor/a.go": 3, "internal/hypervisor/zvm/a.go": 0,
+		"applets/haobox/monitor/doctor/a.go": 3, "applets/fence_zvm/a.go": 0,
 	} {
 		faults, err := sourceFaults(token.NewFileSet(), file, source)
 		if err != nil || len(faults) != want {
@@ -711,8 +729,7 @@ func compareSpec(t *testing.T, licences []string, versions map[string]string) {
 func TestKsysBuildsForAIX(t *testing.T) {
 	t.Parallel()
 	testskip.IfForeign(t, "needs the go command")
-	packages := []string{"./platform/statedir", "./internal/ksys/...", "./internal/sim/phasim",
-		"./applets/ksystools", "./applets/phasim"}
+	packages := []string{"./platform/statedir", "./applets/ksys/..."}
 	for _, target := range []string{"aix/ppc64", "linux/ppc64le", "linux/amd64"} {
 		goos, arch, _ := strings.Cut(target, "/")
 		env := append(os.Environ(), "GOOS="+goos, "GOARCH="+arch, "CGO_ENABLED=0")

@@ -61,7 +61,7 @@ func TestDeps_Environment(t *testing.T) {
 		`_ = http.Client{Transport: &http.Transport{}}`: 0, `_ = []T{{1}}`: 0,
 	} {
 		source := "package p; func f() {" + body + "}"
-		faults, err := sourceFaults(token.NewFileSet(), "internal/hypervisor/hmc/a.go", source)
+		faults, err := sourceFaults(token.NewFileSet(), "applets/feature/hmc/a.go", source)
 		if err != nil || len(faults) != want {
 			t.Errorf("%s: %q, %v; want %d faults", body, faults, err, want)
 		}

@@ -13,38 +13,38 @@ import (
 // listeners has a row for each place that opens a port or a socket. strangers is a
 // test with platformtest.Strangers, or one that shows that they cannot open the socket.
 var listeners = []struct{ file, what, fuzz, strangers string }{
-	{"internal/console/luci/lucihost/host.go", "luci's port", "FuzzConsole", "TestStrangers_5000"},
+	{"applets/luci/lucihost/host.go", "luci's port", "FuzzConsole", "TestStrangers_5000"},
 	{"packaging/haobox-luci-password.socket", "luci's password socket", "FuzzPasswordSocket",
 		"TestListeners_SocketUnits"},
-	{"internal/console/ricci/server/riccihost/port.go", "ricci's port, from systemd", "FuzzListener",
+	{"applets/ricci/riccihost/port.go", "ricci's port, from systemd", "FuzzListener",
 		"TestStrangers_5000"},
-	{"internal/console/ricci/server/riccihost/port.go", "ricci's port, opened by itself", "FuzzListener",
+	{"applets/ricci/riccihost/port.go", "ricci's port, opened by itself", "FuzzListener",
 		"TestStrangers_5000"},
-	{"internal/console/ricci/server/riccihost/port.go", "ricci's port, as -p or --listen name it", "FuzzListener",
+	{"applets/ricci/riccihost/port.go", "ricci's port, as -p or --listen name it", "FuzzListener",
 		"TestStrangers_5000"},
 	{"packaging/haobox-ricci.socket", "ricci's port", "FuzzListener", "TestStrangers_5000"},
-	{"internal/console/ricci/server/riccihost/worker.go", "ricci's worker", "FuzzWorkerSockets",
+	{"applets/ricci/riccihost/worker.go", "ricci's worker", "FuzzWorkerSockets",
 		"TestWorker_NodeInfo"},
 	{"packaging/haobox-ricci-worker.socket", "ricci's worker", "FuzzWorkerSockets", "TestListeners_SocketUnits"},
 	{"packaging/haobox-ricci-worker.socket", "the node API", "FuzzNodeAPI", "TestListeners_SocketUnits"},
-	{"internal/console/ricci/server/riccihost/api.go", "the node API on the embedded engine", "FuzzNodeAPI",
+	{"applets/ricci/riccihost/api.go", "the node API on the embedded engine", "FuzzNodeAPI",
 		"TestTransport_Unix"},
-	{"internal/console/ricci/server/riccihost/nodeinfo.go", "the worker's socket for modclusterd", "FuzzWorkerSockets",
+	{"applets/ricci/riccihost/nodeinfo.go", "the worker's socket for modclusterd", "FuzzWorkerSockets",
 		"TestWorker_NodeInfo"},
-	{"internal/console/modclusterd/modclusterdhost/peers.go", "modclusterd's port", "FuzzPeerPort",
+	{"applets/ricci/modclusterd/modclusterdhost/peers.go", "modclusterd's port", "FuzzPeerPort",
 		"TestPeerPort_Strangers"},
-	{"internal/console/modclusterd/modclusterdhost/host.go", "clumond.sock, from systemd", "FuzzClientSocket",
+	{"applets/ricci/modclusterd/modclusterdhost/host.go", "clumond.sock, from systemd", "FuzzClientSocket",
 		"TestListeners_SocketUnits"},
-	{"internal/console/modclusterd/modclusterdhost/host.go", "clumond.sock, opened by hand", "FuzzClientSocket",
+	{"applets/ricci/modclusterd/modclusterdhost/host.go", "clumond.sock, opened by hand", "FuzzClientSocket",
 		"FuzzClientSocket"},
 	{"packaging/haobox-modclusterd.socket", "clumond.sock", "FuzzClientSocket", "TestListeners_SocketUnits"},
-	{"internal/services/rgmanager/rgmanagerhost/metrics.go", "the port for metrics", "FuzzMetricsPort",
+	{"applets/rgmanager/rgmanagerhost/metrics.go", "the port for metrics", "FuzzMetricsPort",
 		"TestMetricsPort_Strangers"},
 	{"internal/daemon/daemon.go", "control sockets", "FuzzControlSocket", "FuzzControlSocket"},
 	{"internal/daemon/unconfined.go", "haobox agents", "FuzzUnconfinedSocket", "FuzzUnconfinedSocket"},
 	{"internal/cluster/configapply/peers.go", "the UDP port for cluster.conf", "FuzzPeersPort", "TestPeers_Strangers"},
-	{"internal/sim/smapid/network.go", "smapid's endpoints", "FuzzEndpoints", "TestEndpoint_Strangers"},
-	{"applets/smapid/applet.go", "smapid's control socket", "FuzzEndpoints", "TestTransport_Unix"},
+	{"applets/fence_zvm/smapid/network.go", "smapid's endpoints", "FuzzEndpoints", "TestEndpoint_Strangers"},
+	{"applets/fence_zvm/cmd/smapid/applet.go", "smapid's control socket", "FuzzEndpoints", "TestTransport_Unix"},
 	{"platform/localbus/hub.go", "the embedded engine's hub", "FuzzHub", "FuzzHub"},
 }
 
@@ -56,9 +56,9 @@ var noListeners = map[string]string{
 	"platform/netif/neighbours.go": "it reads ARP and NDP for a moment, and accepts nothing; " +
 		"FuzzDecodeARP and FuzzDecodeNDP",
 	"internal/cluster/configapply/search.go": "it notes who sends packets for a moment, and decodes none",
-	"applets/haobox/demo":                    "a demo on loopback",
+	"applets/feature/demo":                   "a demo on loopback",
 	"internal/util/cmdtest":                  "only tests use it",
-	"internal/console/nodetest":              "only tests use it",
+	"applets/ricci/nodetest":                 "only tests use it",
 }
 
 var (
@@ -88,7 +88,7 @@ func TestListeners(t *testing.T) {
 		}
 		return err
 	}
-	for _, folder := range []string{"applets", "internal", "platform", "packaging"} {
+	for _, folder := range []string{"applets", "conf", "internal", "platform", "packaging"} {
 		if err := fs.WalkDir(tree, folder, read); err != nil {
 			t.Fatal(err)
 		}

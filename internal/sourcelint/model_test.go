@@ -6,10 +6,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/conf/resource"
 )
 
-// modelled are the attributes of cluster.conf that have a typed reader in internal/config.
+// modelled are the attributes of cluster.conf that have a typed reader in conf/config.
 var modelled = append(resource.ConstraintNames(),
 	"config_version", "two_node", "expected_votes", "nodeid", "votes", "capacity", "agent_limit", "verify",
 	"domain", "autostart", "exclusive", "recovery", "__recovery", "hardrecovery", "depend_mode", "on_standby",
@@ -18,8 +18,9 @@ var modelled = append(resource.ConstraintNames(),
 
 // xmlReaders are the packages that may read such a name: config, and those that read other XML with the same words.
 var xmlReaders = []string{
-	"internal/config/...", "internal/admin/config/pacemaker/cib", "internal/admin/config/pacemaker/convert",
-	"internal/admin/config/pacemaker/compare", "internal/console/ricci/...", "internal/sim/smapid",
+	"conf/...", "internal/cib", "applets/feature/pacemaker/convert",
+	"applets/feature/pacemaker/compare", "applets/ricci", "applets/ricci/client",
+	"applets/ricci/server", "applets/ricci/riccihost", "applets/fence_zvm/smapid",
 }
 
 // rawAccess finds a call such as e.Get("recovery") or n.Value(resource.AttrRecovery).
@@ -51,7 +52,7 @@ func rawAccess(pkg string, n ast.Node) string {
 
 // notClusterConf are single words that a package reads elsewhere, or only quotes.
 var notClusterConf = map[string][]string{
-	"internal/admin/config/explain":      {"uses"},      // quoted as it is
-	"internal/console/modclusterd":       {"autostart"}, // its own protocol
-	"internal/fencing/fenced/fencedhost": {"domain"},    // an option of fence_xvm
+	"applets/haobox/config/explain": {"uses"},      // quoted as it is
+	"applets/ricci/modclusterd":     {"autostart"}, // its own protocol
+	"applets/fenced/fencedhost":     {"domain"},    // an option of fence_xvm
 }

@@ -18,22 +18,24 @@ import (
 // textReaders are the files and folders that may search a text for words, and whose text that is.
 var textReaders = map[string]string{
 	"applets/haobox/call.go":                       "a failure, only to wait a moment for the application's error",
-	"internal/services/applog":                     "the applications' own",
-	"applets/phasim":                               "the faults that a user injects",
-	"internal/admin/quorum/qdisk/machine_linux.go": "iscsiadm's",
-	"internal/admin/service/relevance.go":          "the refusals of the nodes, only to place them in a form",
+	"applets/rgmanager/applog":                     "the applications' own",
+	"applets/ksys/cmd/phasim":                      "the faults that a user injects",
+	"applets/haobox/quorum/qdisk/machine_linux.go": "iscsiadm's",
+	"applets/haobox/service/relevance.go":          "the refusals of the nodes, only to place them in a form",
 	"internal/cluster/localnode/corosync.go":       "corosync's",
 	"internal/cluster/configapply/check.go":        "corosync's",
-	"internal/config/redact.go":                    "any that may hold a secret",
-	"internal/console/luci/audit.go":               "stored lines of the audit log, only to lay them out",
-	"internal/console/luci/snapshot.go":            "a remedy, only to show a command once",
-	"internal/console/ricci/server/packages.go":    "dpkg-query's",
-	"internal/fencing/fenceexec":                   "that of third-party fence agents",
-	"internal/hypervisor/libvirt":                  "that of libvirt and of the library for SSH",
-	"internal/ksys":                                "that of PowerHA, RSCT and AIX",
-	"internal/services/agents":                     "that of the kernel and of the programs that the agents run",
-	"internal/services/postgres":                   "PostgreSQL's",
-	"internal/sim":                                 "the commands that are simulated, and log lines for statistics",
+	"conf/config/redact.go":                        "any that may hold a secret",
+	"applets/luci/audit.go":                        "stored lines of the audit log, only to lay them out",
+	"applets/luci/snapshot.go":                     "a remedy, only to show a command once",
+	"applets/ricci/server/packages.go":             "dpkg-query's",
+	"applets/fenced/fenceexec":                     "that of third-party fence agents",
+	"applets/feature/libvirt":                      "that of libvirt and of the library for SSH",
+	"applets/ksys":                                 "that of PowerHA, RSCT and AIX",
+	"applets/rgmanager/agents":                     "that of the kernel and of the programs that the agents run",
+	"applets/rgmanager/postgres":                   "PostgreSQL's",
+	"applets/fence_zvm/smapid":                     "the commands that are simulated",
+	"applets/fence_zvm/zvmsim":                     "the commands that are simulated",
+	"applets/feature/simulate/sim":                 "the commands that are simulated, and log lines for statistics",
 	"platform":                                     "that of the kernel, of other daemons and of Go's library",
 }
 
@@ -47,13 +49,13 @@ type helper struct {
 
 var helpers = []helper{
 	{regexp.MustCompile(`^(/usr)?(/bin/)?systemctl$`),
-		[]string{"platform/systemd", "applets/haobox/demo"}, "systemd.Ctl"}, // The demo has a stand-in of that name.
+		[]string{"platform/systemd", "applets/feature/demo"}, "systemd.Ctl"}, // The demo has a stand-in of that name.
 	{regexp.MustCompile(`^('\\''|'"'"')$`), []string{"internal/util/shell"}, "package shell"},
 	{regexp.MustCompile(`^ip[46]:(ipv6-)?icmp$`), []string{"platform/probe"}, "probe.Pinger"},
 	// Only the first of these homes speaks of a running cluster. The others describe options and files.
 	{regexp.MustCompile(`haobox (cluster start --alone|fence confirm)`), []string{
 		"internal/statuspage/advice.go", "applets/haobox/idle.go", "applets/haobox/setup_linux.go",
-		"internal/admin/config/explain", "internal/admin/config/rhel6",
+		"applets/haobox/config/explain", "applets/haobox/config/rhel6",
 	}, `the advice of "haobox status", which looks for signs of life`},
 }
 
@@ -148,7 +150,7 @@ func TestDeps_ProseRulesBite(t *testing.T) {
 		"strings.ReplaceAll(s, \"'\", `'\\''`)":                   1,
 		`for clock.Now().Before(end) { clock.Sleep(ctx, pause) }`: 1, `for clock.Sleep(ctx, pause) == nil {}`: 0,
 	} {
-		faults, err := sourceFaults(token.NewFileSet(), "internal/admin/a.go", "package p; func f() {"+body+"}")
+		faults, err := sourceFaults(token.NewFileSet(), "applets/haobox/a.go", "package p; func f() {"+body+"}")
 		if err != nil || len(faults) != want {
 			t.Errorf("%s: %q, %v; want %d faults", body, faults, err, want)
 		}

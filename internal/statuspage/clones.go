@@ -13,8 +13,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 )

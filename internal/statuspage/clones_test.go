@@ -7,8 +7,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // TestClones: a role is green only with a synchronous standby, and an instance that nobody needs is no problem.

@@ -12,8 +12,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // noForecast is the reason why nothing is promised without rgmanager's answer.

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 

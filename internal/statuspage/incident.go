@@ -17,8 +17,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // Incident is one cause with all problems that follow from it.

@@ -12,9 +12,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/daemon/alert"
 )
 

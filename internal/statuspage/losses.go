@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
-	"github.com/haobox/haobox/internal/config/whatif"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 func TestSystemLosses(t *testing.T) {

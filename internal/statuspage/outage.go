@@ -8,8 +8,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 

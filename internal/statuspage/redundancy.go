@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // KindNoRedundancy is the problem of a service that has failed on the nodes that would take it over, or of a node that

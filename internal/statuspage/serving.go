@@ -10,8 +10,8 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/resource"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 

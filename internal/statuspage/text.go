@@ -11,8 +11,8 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/whatif"
 )
 
 // View holds the options for printing a page.

@@ -18,7 +18,7 @@ import (
 
 	_ "github.com/oapi-codegen/runtime" // The generated client needs it; this keeps it in go.mod.
 
-	"github.com/haobox/haobox/internal/console/nodetest"
+	"github.com/haobox/haobox/applets/ricci/nodetest"
 )
 
 func check(t *testing.T, err error) {

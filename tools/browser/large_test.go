@@ -13,11 +13,11 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"github.com/haobox/haobox/internal/admin/monitor/nodeview"
-	"github.com/haobox/haobox/internal/admin/monitor/status"
+	"github.com/haobox/haobox/applets/haobox/monitor/nodeview"
+	"github.com/haobox/haobox/applets/haobox/monitor/status"
+	"github.com/haobox/haobox/applets/ricci"
+	"github.com/haobox/haobox/applets/ricci/client"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/console/ricci"
-	"github.com/haobox/haobox/internal/console/ricci/client"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"

@@ -334,7 +334,7 @@ func (u *user) addViewer() {
 
 // checkCoverage fails if luci has a page that axe-core has not seen.
 func (u *user) checkCoverage() {
-	source, err := os.ReadFile("../../internal/console/luci/routes.go")
+	source, err := os.ReadFile("../../applets/luci/routes.go")
 	check(u, err)
 	text := strings.NewReplacer(`" + c + "`, "/cluster/{cluster}/", `{c + "`, `{"/cluster/{cluster}/`).
 		Replace(string(source))

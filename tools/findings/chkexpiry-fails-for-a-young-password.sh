@@ -5,7 +5,7 @@
 # Seen:
 #   open: 0    minimum age: 20    account expired: 13    must change: 12    inactive: 27
 #
-# So ricci and luci take 20 for an open account (internal/console/shadow). Otherwise a password that was set today
+# So ricci and luci take 20 for an open account (internal/util/shadow). Otherwise a password that was set today
 # would not work before tomorrow. Run it as root on Debian 12. It needs util-linux.
 set -euo pipefail
 version=1.5.2-6+deb12u3

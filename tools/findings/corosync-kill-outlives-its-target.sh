@@ -7,7 +7,7 @@
 #   [CFG   ] Killed by node 1 : Killed by corosync-cfgtool
 # The same restart without the request stays in the cluster.
 #
-# So qdiskd waits for the ring before it asks (internal/quorumdisk/qdiskd/qdiskdhost/shell.go).
+# So qdiskd waits for the ring before it asks (applets/qdiskd/qdiskdhost/shell.go).
 # Run it as root on Debian 12. It needs iproute2 and util-linux.
 set -euo pipefail
 version=3.1.7-1+deb12u2

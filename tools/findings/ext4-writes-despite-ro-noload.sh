@@ -7,7 +7,7 @@
 #   --setro: unchanged
 #   --setrw: changed
 #
-# So haobox makes a disk read-only while it mounts it for a look (internal/services/agents/storage/fsvisit.go).
+# So haobox makes a disk read-only while it mounts it for a look (applets/rgmanager/agents/storage/fsvisit.go).
 # Run it as root on Debian 12. It needs loop devices, and tests the running kernel.
 set -euo pipefail
 dir=$(mktemp -d) disk=

@@ -7,7 +7,7 @@
 #   Volume group autoactivation is already no.
 #   status 5, tags: first
 #
-# So the lvm agent adds its tag again without that option (internal/services/agents/storage/lvmowner.go).
+# So the lvm agent adds its tag again without that option (applets/rgmanager/agents/storage/lvmowner.go).
 # Run it as root on Debian 12. It needs a loop device, and no device mapper.
 set -euo pipefail
 dir=$(mktemp -d) disk=

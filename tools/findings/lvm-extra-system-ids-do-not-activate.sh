@@ -6,7 +6,7 @@
 #   Volume group "finding" successfully changed
 #   Cannot activate LVs in a foreign VG.
 #
-# So haobox runs vgchange with the owner's ID when it looks into a group (internal/services/agents/storage/fsvisit.go).
+# So haobox runs vgchange with the owner's ID when it looks into a group (applets/rgmanager/agents/storage/fsvisit.go).
 # Run it as root on Debian 12. It needs a loop device, and no device mapper.
 set -euo pipefail
 dir=$(mktemp -d) disk=

@@ -5,7 +5,7 @@
 # Seen:
 #   legs: linear error error
 #
-# So the lvm agent counts the missing legs first (internal/services/agents/storage/lvm.go).
+# So the lvm agent counts the missing legs first (applets/rgmanager/agents/storage/lvm.go).
 # Run it as root on Debian 12. It needs loop devices, and no device mapper.
 set -euo pipefail
 dir=$(mktemp -d) disks=()

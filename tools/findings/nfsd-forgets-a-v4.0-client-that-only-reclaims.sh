@@ -7,7 +7,7 @@
 #   restart 1: 4.0 writes, 4.2 writes
 #   restart 2: 4.0 fails, 4.2 writes
 #
-# So the agent nfsserver adds such clients to that list (internal/services/agents/nfs/nfsreclaim.go).
+# So the agent nfsserver adds such clients to that list (applets/rgmanager/agents/nfs/nfsreclaim.go).
 # Run it as root on Debian. It needs mmdebstrap and qemu-system-x86, and takes three minutes.
 set -euo pipefail
 kernel=6.12.117+deb13-amd64

@@ -9,7 +9,7 @@
 #   corosync-qdevice: Can't register votequorum device. Error CS_ERR_ACCESS
 #   after: Quorate: No
 #
-# So cluster.conf takes <qdevice> only with two nodes or more (internal/config/qdevice.go).
+# So cluster.conf takes <qdevice> only with two nodes or more (conf/config/qdevice.go).
 # Run it as root on Debian 12. It needs iproute2 and util-linux, and takes a few seconds.
 set -euo pipefail
 

@@ -7,7 +7,7 @@
 #   sm-notify: my_name '192.0.2.10' is unusable: Name or service not known
 # Without -v, and with the address in the last field of the record, the same address reaches the client's rpc.statd.
 #
-# So the agents write the records themselves (internal/services/agents/nfs/nfslocks.go).
+# So the agents write the records themselves (applets/rgmanager/agents/nfs/nfslocks.go).
 # Run it as root on Debian 12. It needs iproute2 and util-linux.
 set -euo pipefail
 version=1:2.6.2-4+deb12u1

@@ -25,7 +25,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"

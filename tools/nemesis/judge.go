@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/conf/whatif"
 )
 
 // readClients reads the log of "labtool client", and maps each service that is answering to its node. The lines are

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/admin/nodeapi"
-	"github.com/haobox/haobox/internal/admin/nodeapi/longop"
+	"github.com/haobox/haobox/applets/haobox/nodeapi"
+	"github.com/haobox/haobox/applets/haobox/nodeapi/longop"
 )
 
 // This file has the rounds that test the operations of the node API. Such a round calls two operations at once, from

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/haobox/haobox/internal/admin/nodeapi"
+	"github.com/haobox/haobox/applets/haobox/nodeapi"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 

@@ -22,7 +22,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/conf/whatif"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/conf/whatif"
 )
 
 // A verdict is the result of that comparison.

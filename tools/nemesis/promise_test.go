@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/conf/whatif"
 )
 
 // Site A has n1 and n2, and is lost. s1 ran there, and s2 runs on n4.

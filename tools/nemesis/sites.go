@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/config/whatif"
+	"github.com/haobox/haobox/conf/whatif"
 )
 
 // A cluster such as "2+1" is stretched over the sites A and B. Each has a z/VM system of its own. The clients and the

@@ -3,10 +3,10 @@
 package assemble
 
 import (
-	"github.com/haobox/haobox/internal/admin/config/safeguard"
+	"github.com/haobox/haobox/applets/haobox/config/safeguard"
+	"github.com/haobox/haobox/applets/qdiskd/device"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/quorumdisk/device"
 	"github.com/haobox/haobox/platform"
 )
 

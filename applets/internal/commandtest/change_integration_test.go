@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/configtest"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/config/configtest"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )

@@ -17,8 +17,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/txtar"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -206,7 +206,7 @@ func freezeConfigurations(t *testing.T, release string) {
 			known[string(file.Data)] = true
 		}
 	}
-	const corpus = "internal/config/testdata/corpus/"
+	const corpus = "conf/config/testdata/corpus/"
 	valid := slices.Concat([]string{"conf/cluster.conf.example"}, glob(t, corpus+"ok-*"), glob(t, corpus+"warn-*"))
 	var archive txtar.Archive
 	for _, file := range valid {

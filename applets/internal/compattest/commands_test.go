@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

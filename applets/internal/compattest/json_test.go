@@ -22,6 +22,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -37,18 +38,20 @@ var encoders = map[string]int{
 	"encoding/json.MarshalIndent":     0,
 	"(*encoding/json.Encoder).Encode": 0,
 
-	module + "applets/internal/cmdline.PrintJSON":     1,
-	"(" + module + "applets/haobox.terminal).result":  1,
-	"(*" + module + "applets/smapictl.printer).print": 1,
+	module + "applets/internal/cmdline.PrintJSON":                   1,
+	"(" + module + "applets/haobox.terminal).result":                1,
+	"(*" + module + "applets/fence_zvm/cmd/smapictl.printer).print": 1,
 }
+
+var commandFolder = regexp.MustCompile(`^applets/(haobox$|ccs|cman_tool|internal/|.*/cmd/)`)
 
 // mayPrint reports whether the sources of a package are searched for calls of encoders.
 func mayPrint(pkg string) bool {
 	name, isOurs := strings.CutPrefix(pkg, module)
-	demoAndSimulators := []string{"applets/haobox/demo", "applets/haobox/simulate", "applets/phasim", "applets/smapid"}
-	printForApplets := []string{"internal/admin/config/explain", "internal/ksys", "internal/ksys/ksyssetup"}
-	isApplet := strings.HasPrefix(name, "applets/") && !slices.Contains(demoAndSimulators, name)
-	return isOurs && (isApplet || slices.Contains(printForApplets, name))
+	isCommand := commandFolder.MatchString(name) && !strings.HasSuffix(name, "/phasim") &&
+		!strings.HasSuffix(name, "/smapid")
+	printForCommands := []string{"applets/haobox/config/explain", "applets/ksys", "applets/ksys/ksyssetup"}
+	return isOurs && (isCommand || slices.Contains(printForCommands, name))
 }
 
 func collectJSON(t *testing.T, f *facts) {

@@ -14,8 +14,8 @@ import (
 
 // metricPackages are the packages that write metrics.
 var metricPackages = []string{
-	"internal/services/rgmanager/rgmanagerhost", "internal/fencing/fenced/fencedhost",
-	"internal/quorumdisk/qdiskd/qdiskdhost",
+	"applets/rgmanager/rgmanagerhost", "applets/fenced/fencedhost",
+	"applets/qdiskd/qdiskdhost",
 }
 
 var metricDeclaration = regexp.MustCompile(`\.(?:Family|Histogram)\(\s*"(\w+)"`)

@@ -17,12 +17,12 @@ import (
 // protocols say where each daemon declares its versions, and where the golden files of a version are.
 var protocols = []struct{ daemon, source, wire, decisions string }{
 	{
-		"rgmanager", "internal/services/state/version.go",
-		"internal/services/state/testdata/wire-%d.golden", "internal/services/executor/testdata/decisions/%d/*",
+		"rgmanager", "applets/rgmanager/state/version.go",
+		"applets/rgmanager/state/testdata/wire-%d.golden", "applets/rgmanager/executor/testdata/decisions/%d/*",
 	},
 	{
-		"fenced", "internal/fencing/wire.go",
-		"internal/fencing/testdata/wire-%d.golden", "internal/fencing/testdata/decisions/%d/*",
+		"fenced", "applets/fenced/fencing/wire.go",
+		"applets/fenced/fencing/testdata/wire-%d.golden", "applets/fenced/fencing/testdata/decisions/%d/*",
 	},
 }
 

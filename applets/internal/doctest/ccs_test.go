@@ -8,9 +8,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/admin/config/explain"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/applets/haobox/config/explain"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 

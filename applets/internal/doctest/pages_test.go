@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/applets"
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 

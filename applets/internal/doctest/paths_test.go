@@ -39,7 +39,7 @@ func eachLine(t *testing.T, pattern string, visit func(place, line string)) {
 }
 
 var (
-	sourcePath = regexp.MustCompile(`(?:^|[^\w/.-])(?:\.\.?/)*((?:internal|applets|platform|tools)/[\w/.*-]*)`)
+	sourcePath = regexp.MustCompile(`(?:^|[^\w/.-])(?:\.\.?/)*((?:internal|applets|conf|platform|tools)/[\w/.*-]*)`)
 	goName     = regexp.MustCompile(`\.[A-Z].*`)
 )
 

@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -146,7 +146,7 @@ func TestTutorial_Commands(t *testing.T) {
 // real corosync daemons sees.
 func TestTutorial_Log(t *testing.T) {
 	atTop(t)
-	golden, err := os.ReadFile("applets/rgmanager/testdata/manual_6_10.golden")
+	golden, err := os.ReadFile("applets/rgmanager/cmd/rgmanager/testdata/manual_6_10.golden")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -17,14 +17,14 @@ import (
 	"io/fs"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/stayout"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )

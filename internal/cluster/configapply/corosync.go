@@ -16,10 +16,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
 // The limits of the overrides, from cman_tool(8) and cman(5).

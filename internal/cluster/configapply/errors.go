@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 

@@ -4,8 +4,8 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/haobox/haobox/conf/confchange"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config/confchange"
 )
 
 // TestErrorOf: the errors that callers act on keep their identity on the way from a daemon, whatever their text is.

@@ -11,8 +11,8 @@ import (
 	"io/fs"
 	"path"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/revision"
-	"github.com/haobox/haobox/internal/config"
 )
 
 const (

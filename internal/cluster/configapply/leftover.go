@@ -10,8 +10,8 @@ import (
 	"errors"
 	"io/fs"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 )
 
 const (

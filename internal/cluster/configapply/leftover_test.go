@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

@@ -9,10 +9,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 )
 
 // checkMachine adds a refusal to plan if, with the file next, fencing a node would switch off another machine. It

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )

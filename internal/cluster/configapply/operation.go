@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"sync"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
 )
 
 // operation holds the state of one call of a method of Node, such as the activation of a new cluster.conf.

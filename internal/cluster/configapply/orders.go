@@ -16,8 +16,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/haobox/haobox/conf/confchange"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 

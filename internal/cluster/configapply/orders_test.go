@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/haobox/haobox/conf/confchange"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
-	"github.com/haobox/haobox/internal/config/confchange"
 )
 
 // TestMembers: one daemon of each node that listens carries out an order, and answers.

@@ -5,8 +5,8 @@ package configapply
 import (
 	"testing"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/lineage"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 

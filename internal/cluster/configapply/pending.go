@@ -17,9 +17,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/revision"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
 )

@@ -9,10 +9,10 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 )
 
 // CheckReload returns the error with which ReloadCorosync would refuse now. Call it before a step that cannot be

@@ -23,13 +23,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/stayout"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 const (

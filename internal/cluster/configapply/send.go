@@ -12,11 +12,11 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"

@@ -13,10 +13,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
-	"github.com/haobox/haobox/internal/config/resource"
 )
 
 // checkServices refuses a change whose effect on a service would have to wait. Every member makes this check, so a

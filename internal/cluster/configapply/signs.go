@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
 )
 
 // signPatience bounds the wait for a missing node. Our choice: it is asked three times, and "haobox status" waits.

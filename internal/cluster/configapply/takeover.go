@@ -19,8 +19,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 )
 
 // takeOver guards and stops the units that the preflight has found. t.Safeguards is not nil here, because only its

@@ -20,9 +20,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/stayout"
-	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 // situation is what a node knows when it decides whether to join. Its methods are pure.

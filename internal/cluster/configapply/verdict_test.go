@@ -8,10 +8,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/lineage"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 )
 
 // machine returns a node that has had quorum with each step of a past, such as "ab/k ab/l/x". A step has the nodes,

@@ -9,7 +9,7 @@ import (
 	"reflect"
 	"strings"
 
-	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/platform/corosync"
 )
 

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/firewalld"
 	"github.com/haobox/haobox/platform/host"

@@ -9,8 +9,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

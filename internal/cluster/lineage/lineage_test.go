@@ -7,7 +7,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 )
 
 // mark reads "1a 2b > 3c": the history, and the file in use. The letter stands for the content.

@@ -15,9 +15,9 @@ import (
 	"path"
 	"slices"
 
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/stayout"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/confchange"
 	"github.com/haobox/haobox/platform"
 )
 

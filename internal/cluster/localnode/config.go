@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"slices"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )

@@ -9,9 +9,9 @@ package localnode
 import (
 	"bytes"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )

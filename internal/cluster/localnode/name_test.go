@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
 )
 

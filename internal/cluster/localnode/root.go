@@ -6,7 +6,7 @@ import (
 	"path"
 	"syscall"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/resource"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )

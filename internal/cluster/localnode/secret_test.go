@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
 )
 

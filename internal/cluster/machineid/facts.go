@@ -17,7 +17,7 @@ import (
 	"path"
 	"slices"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -19,8 +19,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/stayout"
-	"github.com/haobox/haobox/internal/config"
 )
 
 // maxSightings bounds the record. Our choice: an SSI cluster has up to 8 members.

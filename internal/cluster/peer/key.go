@@ -25,8 +25,8 @@ import (
 	"math/big"
 	"slices"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/localnode"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -14,8 +14,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )

@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"

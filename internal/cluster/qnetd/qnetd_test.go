@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

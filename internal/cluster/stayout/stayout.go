@@ -12,7 +12,7 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/haobox/haobox/internal/config/corosyncconf"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/platform"
 )
 

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/cluster/stayout"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/config"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 

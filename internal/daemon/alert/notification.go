@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 )
 
 // Notification is what a receiver gets, as JSON.

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
 )
 
 // These are the limits of an outbox. The values are our choice.

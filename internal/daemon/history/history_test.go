@@ -11,9 +11,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/config"
 )
 
 const sample = `<cluster name="z" config_version="1"><clusternodes><clusternode name="a" nodeid="1"/>

@@ -5,8 +5,8 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/platform"
 )
 

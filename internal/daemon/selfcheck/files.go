@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/haobox/haobox/conf/corosyncconf"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/statuspage"
 )
 

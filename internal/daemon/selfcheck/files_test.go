@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config/secrets"
 )
 
 func TestFiles(t *testing.T) {

@@ -14,9 +14,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
 )

@@ -2,7 +2,7 @@
 // the tree that hold what is expected, are reviewed like code, and are
 // rewritten by
 //
-//	go test -run TestX ./internal/hypervisor/zvm/smapi -update
+//	go test -run TestX ./applets/fence_zvm/smapi -update
 package goldentest
 
 import (

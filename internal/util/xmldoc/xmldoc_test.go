@@ -224,7 +224,7 @@ func FuzzParse(f *testing.F) {
 	f.Add(sample)
 	f.Add("<a b='x\r\ny'>&lt;<![CDATA[x]]></a >")
 	f.Add("<?xml version=\"1.0\" encoding='latin1'?><a>\xdf</a>")
-	if files, _ := filepath.Glob("../../config/testdata/corpus/*.conf"); len(files) > 0 {
+	if files, _ := filepath.Glob("../../../conf/config/testdata/corpus/*.conf"); len(files) > 0 {
 		for _, name := range files[:min(len(files), 20)] {
 			if b, err := os.ReadFile(name); err == nil {
 				f.Add(string(b))

@@ -4,8 +4,8 @@ package keystoretest
 import (
 	"testing"
 
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/keystore"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"

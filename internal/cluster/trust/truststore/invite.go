@@ -17,10 +17,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
-	"github.com/haobox/haobox/internal/config"
 	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"

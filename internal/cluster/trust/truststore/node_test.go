@@ -21,9 +21,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/corosyncconf"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )

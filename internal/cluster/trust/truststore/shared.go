@@ -15,10 +15,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
-	"github.com/haobox/haobox/internal/config"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform"
 )
 

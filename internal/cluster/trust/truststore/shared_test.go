@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/trust"
-	"github.com/haobox/haobox/internal/config/secrets"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package fencetools
+
+import zvm "github.com/haobox/haobox/applets/fence_zvm"
+
+// connectToCluster does nothing, because Pacemaker and corosync need Linux.
+func connectToCluster(*zvm.Agent) {}

@@ -1,0 +1,94 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/applets/fenced/hypervisor"
+	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
+	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/platform"
+)
+
+// driverChecks returns the checks of all kinds of hypervisor.
+func driverChecks() (all []driver.Check) {
+	all = []driver.Check{{Name: "machine", Run: examineMachine}}
+	for _, d := range hypervisor.All() {
+		all = append(all, d.Checks()...)
+	}
+	return append(all, driver.Check{Name: "tls", Run: examineCertificates})
+}
+
+// examineMachine checks that this machine is the one that the other nodes would switch off.
+func examineMachine(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+	// Devices is also nil for a node that the configuration lacks.
+	if n.Conf == nil || n.Conf.Node(n.Name).Devices() == nil {
+		return nil, nil
+	}
+	// The check "fencing" reports a hypervisor that does not answer. The verdict is valid even after that error.
+	verdict, _ := hypervisor.Drivers().CheckMachine(ctx, env, n.Conf, n.Name)
+	text := "this machine does not report which guest or partition it is"
+	if name := cmp.Or(verdict.Machine.Guest, verdict.Machine.Name()); name != "" {
+		text = "this machine is " + name
+	}
+	if verdict.Unchecked != nil {
+		text += "; unchecked: " + strings.Join(verdict.Unchecked, ", and ")
+	}
+	switch {
+	case verdict.Err() != nil:
+		f.Add(severity.Problem, verdict.Fault, verdict.Remedy)
+	case verdict.Pending: // The guest has booted at a new location, which is not yet known to be one of its systems.
+		f.Add(severity.Warning, text, "make the SMAPI server of this guest's z/VM system reachable")
+	default:
+		f.Add(severity.OK, text, "")
+	}
+	return f, nil
+}
+
+// examineCertificates checks the certificates that the fence devices need.
+func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+	if n.Conf == nil {
+		return nil, nil
+	}
+	const allDevices = ""
+	var expiries []time.Time
+	all := hypervisor.Drivers().Inspect(ctx, env, n.Conf, allDevices)
+	for _, c := range all {
+		if !c.Expires.IsZero() { // The check "fencing" reports a server that was not reached.
+			expiries = append(expiries, c.Expires)
+		}
+	}
+	for _, problem := range selfcheck.Certificates(env.Clock.Now(), all) {
+		verdict := severity.Problem
+		if problem.Kind == statuspage.KindCertificateExpires {
+			verdict = severity.Warning
+		}
+		f.Add(verdict, problem.Text, problem.Remedy)
+	}
+	if f == nil && expiries != nil {
+		first := slices.MinFunc(expiries, time.Time.Compare)
+		f.Add(severity.OK,
+			"the certificates that fencing needs are valid until "+first.UTC().Format(time.DateOnly), "")
+	}
+	return f, nil
+}
+
+// driverRows returns a check for each of driverChecks. Those have judged their findings while the facts were gathered,
+// so the check only copies them into the report.
+func driverRows() (rows []check) {
+	for _, c := range driverChecks() {
+		rows = append(rows, check{c.Name, func(f *Facts, r *report) string {
+			for _, x := range f.FromDrivers[c.Name] {
+				r.all = append(r.all,
+					Finding{Verdict: x.Verdict, Check: c.Name, Text: x.Text, Fix: x.Fix, Safe: x.Safe})
+			}
+			return "" // The findings include their own "ok" line, so the report needs no default one.
+		}})
+	}
+	return rows
+}

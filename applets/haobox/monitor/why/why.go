@@ -1,0 +1,194 @@
+// Package why answers "haobox why". For a service, it shows the decisions that put the service where it is. For a
+// node, it shows the node's story, which is the list of what has happened to it. It asks the daemons of this node, and
+// reads their history files if they do not answer.
+package why
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon/history"
+	"github.com/haobox/haobox/internal/util/shell"
+	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform"
+)
+
+// historyLimit bounds each question about the history. Our choice.
+const historyLimit = 5 * time.Second
+
+// errUnknownNode means that neither cluster.conf nor the history has a node.
+var errUnknownNode = errors.New("unknown node")
+
+// Answer is an *api.Why for a service, or a *history.Story for a node. Both have a JSON form.
+type Answer interface {
+	// Text is the answer for people, with its times in zone.
+	Text(zone *time.Location) string
+}
+
+// Explanation is an Answer in a form that can be read from JSON. One of Service and Node is set.
+type Explanation struct {
+	Service *api.Why       `json:"service,omitempty"`
+	Node    *history.Story `json:"node,omitempty"`
+	// Hint says that the name of the service is also that of a node.
+	Hint string `json:"hint,omitempty"`
+}
+
+// Answer returns the part that is set.
+func (e Explanation) Answer() Answer {
+	if e.Node != nil {
+		return e.Node
+	}
+	return cmp.Or(e.Service, &api.Why{})
+}
+
+// Withhold implements api.OutputHolder. api.Why.Withhold accepts a nil Service.
+func (e Explanation) Withhold(may api.Reader) { e.Service.Withhold(may) }
+
+// Asker asks on one node.
+type Asker struct {
+	// Env is the node. If a name is ambiguous, a hint goes to Env.Stderr.
+	Env platform.Env
+	// Conf returns the node's cluster.conf, or nil. It is called several times.
+	Conf func() *config.Config
+}
+
+// Explain answers for a service or a node. "node:NAME" always means the node. A plain name means the service if
+// there are both.
+func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
+	name, isNode := strings.CutPrefix(subject, "node:")
+	if isNode {
+		story, err := a.node(ctx, name)
+		if errors.Is(err, errUnknownNode) {
+			err = fmt.Errorf(`'%s' is not a node of the cluster; "haobox node list" shows them`, name)
+		}
+		return story, err
+	}
+	if conf := a.Conf(); !strings.HasPrefix(name, "service:") && configuredNode(conf, name) != "" {
+		if !configuredService(conf, name) {
+			return a.node(ctx, name)
+		}
+		fmt.Fprintf(a.Env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%s\" shows its history\n",
+			name, shell.Word(name))
+	}
+	return a.service(ctx, name)
+}
+
+// service asks rgmanager. If that does not know the service now, the history may. If there is no such service, the
+// name may be that of a node that has left the configuration.
+func (a Asker) service(ctx context.Context, name string) (Answer, error) {
+	why, askErr := api.NewClient(a.Env.FS).Why(ctx, name)
+	if askErr == nil {
+		events, _ := a.history(api.Fenced).Events(ctx, api.EventQuery{}) // The answer is useful without them.
+		why.FindTrigger(events)
+		return &why, nil
+	}
+	past := a.history(api.RGManager)
+	decisions := func(service string) []api.Decision {
+		// askErr says already that rgmanager does not answer.
+		events, _ := past.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
+		return history.Decisions(events, nil)
+	}
+	why.Service.Name = config.FullName(name, func(service string) bool { return len(decisions(service)) > 0 })
+	why.Decisions, why.Error = decisions(why.Service.Name), askErr.Error()
+	if len(why.Decisions) > 0 {
+		// As for the decisions, the file stands in for rgmanager, and why.Error has the error.
+		outputs, _ := past.Events(ctx, api.EventQuery{Kind: api.EventOutput, Service: why.Service.Name})
+		why.Outputs = api.LastOutputs(outputs)
+		return &why, nil
+	}
+	// If rgmanager has answered, it says whether the service exists. Otherwise cluster.conf does.
+	conf := a.Conf()
+	unknown := conf != nil && !configuredService(conf, name)
+	refusal, refused := errors.AsType[*unixhttp.Error](askErr)
+	if refused {
+		unknown = refusal.Status == http.StatusNotFound
+	}
+	if !unknown {
+		return nil, fmt.Errorf("ask rgmanager: %w", askErr)
+	}
+	story, err := a.node(ctx, name)
+	if errors.Is(err, errUnknownNode) {
+		err = fmt.Errorf(`there is no service or node '%s'; "haobox status" shows them`, name)
+	}
+	return story, err
+}
+
+// node returns the story of a node. A node that has left the configuration has to be in the history.
+func (a Asker) node(ctx context.Context, name string) (Answer, error) {
+	conf, fenced := a.Conf(), a.history(api.Fenced)
+	story := history.Story{Node: configuredNode(conf, name), State: api.NodeUnknown}
+	configured := story.Node != ""
+	if !configured {
+		story.Node, story.Notes = name, []string{"It is not in cluster.conf."}
+	}
+	events, err := fenced.Events(ctx, api.EventQuery{}) // With an error, these are the events in the file, if any.
+	var nodes []api.FenceNode
+	if err == nil {
+		nodes, err = fenced.Client.FenceNodes(ctx)
+	}
+	mayBeNode := configured || conf == nil
+	noHistory := err != nil && events == nil
+	switch {
+	case noHistory && mayBeNode:
+		return nil, fmt.Errorf("ask fenced: %w", err)
+	case err != nil:
+		story.Notes = append(story.Notes, fmt.Sprintf("Other nodes may know more than this one has saved: %v", err))
+	}
+	for _, n := range nodes {
+		if n.Name == story.Node {
+			story.State = n.State
+		}
+	}
+	moves, err := a.history(api.RGManager).Events(ctx, api.EventQuery{Kind: api.EventMoved, Node: story.Node})
+	fencedAnswered := nodes != nil // Otherwise the story already has a note that it may be incomplete.
+	if err != nil && fencedAnswered {
+		story.Notes = append(story.Notes, fmt.Sprintf("Service moves may be missing: %v", err))
+	}
+	if st, err := fenced.Client.Status(ctx); err == nil && st.Node(story.Node) != nil {
+		story.Standby = st.Node(story.Node).Standby
+	}
+	story.Lines = history.Narrate(story.Node, append(events, moves...))
+	if len(story.Lines) == 0 && !configured {
+		return nil, errUnknownNode
+	}
+	return &story, nil
+}
+
+// history returns the history of fenced or rgmanager.
+func (a Asker) history(d api.Daemon) history.Source {
+	client := api.NewClient(a.Env.FS).WithLimit(historyLimit)
+	return history.Source{Daemon: d, Client: client, Files: a.Env.FS, Conf: a.Conf()}
+}
+
+// configuredNode returns the name that a node has in conf, or "". Case and domain may be
+// left out. conf may be nil.
+func configuredNode(conf *config.Config, name string) string {
+	if conf == nil {
+		return ""
+	}
+	if conf.Node(name) != nil {
+		return name
+	}
+	for _, n := range conf.Nodes {
+		if short, _, _ := strings.Cut(n.Name, "."); strings.EqualFold(n.Name, name) || strings.EqualFold(short, name) {
+			return n.Name
+		}
+	}
+	return ""
+}
+
+// configuredService reports whether conf has a service or virtual machine of this name.
+func configuredService(conf *config.Config, name string) bool {
+	return slices.ContainsFunc(conf.Outline().Tree, func(n *resource.Node) bool {
+		return n.Resource.Name() == name || n.ID() == name
+	})
+}

@@ -1,0 +1,196 @@
+// This file adds services. Each command has the nodes check its edit before anything stops, so an
+// edit function may run several times, each time on a fresh copy of cluster.conf. To "prove" a service is to poll the
+// status until that shows it running. A "trial" runs a new service once on each other node.
+//
+// settle waits until a service is at rest, and hindrance returns an error if the cluster would not act on it now, as
+// in maintenance mode. Result.Offer proposes a further step to the user, which is to open ports in the firewall.
+
+package service
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
+	"github.com/haobox/haobox/conf/confchange"
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/internal/util/shell"
+	"github.com/haobox/haobox/internal/util/xmldoc"
+)
+
+// These are the values for the parameter check of change.
+const checkOnly, applyChange = true, false
+
+// change edits the configuration. With check it only finds out what would happen. If the edit needs files copied to a
+// shared disk, it asks the user and repeats itself with their consent.
+func (o Operator) change(
+	ctx context.Context, spec *Spec, check bool, edit func(*xmldoc.Document) error,
+) (api.Change, error) {
+	options := o.Options
+	options.Check = check
+	options.Wait = o.Wait
+	options.SkipNew = true // The callers wait for a new service themselves.
+	change, err := clusterops.Change(ctx, o.Cluster, options, func(doc *xmldoc.Document) error {
+		old := doc.Clone()
+		if err := edit(doc); err != nil {
+			return err
+		}
+		if err := o.acceptDifferences(ctx, spec); err != nil {
+			return err
+		}
+		return spec.checkEdit(old, doc)
+	})
+	if change.Offers != nil { // A change with consent returns no offers, so this repeats only once.
+		if err := o.confirmCopy(change.Offers); err != nil {
+			return change, err
+		}
+		o.Options.Data.Consent = confchange.Agreed
+		return o.change(ctx, spec, check, edit)
+	}
+	if !check {
+		for _, note := range change.Notes {
+			o.Progress(note)
+		}
+	}
+	return change, spec.explainTypes(err)
+}
+
+// confirmCopy asks whether to copy the files that an empty disk would hide.
+func (o Operator) confirmCopy(offers []string) error {
+	var plan []string
+	for _, line := range offers {
+		plan = append(plan, "this will "+line)
+	}
+	if o.sequel != nil {
+		plan = append(plan, o.sequel()...)
+	}
+	return o.Confirm("Copy the files? (--data-from NODE names the source; --data-from disk starts without them.)",
+		plan...)
+}
+
+// Add defines a service, waits until it runs, gives it a health check, and tries it on the other nodes. It may be
+// repeated: a service that exists with the same settings is left as it is.
+func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
+	spec, err := in.newSpec()
+	if err != nil {
+		return Result{}, err
+	}
+	if !spec.HasResources() {
+		return Result{}, rpc.Errorf(rpc.Invalid, "specify its resources, such as --ip 10.0.0.5/24 --unit nginx")
+	}
+	spec.resolveAliases(h.Node.Env.FS)
+	o, name := h.editor(ctx, in), in.Service
+	st, err := o.status(ctx)
+	if err == nil && !o.Options.Check {
+		err = hindrance(st, nil, withStart)
+	}
+	if err != nil {
+		return Result{}, err
+	}
+	spec.olderMember = st.OlderMember
+	var added definition
+	var before footprints
+	o.sequel = func() []string { return in.plannedTrial(added) }
+	change, err := o.change(ctx, spec, o.Options.Check, func(doc *xmldoc.Document) error {
+		err := spec.add(doc, name)
+		added, _ = find(doc, name) // It is there, whether it is new or not.
+		if err == nil && !o.Options.Check {
+			before = o.observe(added).LookAll(ctx, allowedNodes(added))
+		}
+		return err
+	})
+	if err != nil || o.Options.Check {
+		if change.Changed {
+			change.Interruptions = append(change.Interruptions, o.sequel()...)
+		}
+		return Result{Name: name, Changed: change.Changed, Change: &change}, err
+	}
+	s, err := o.settle(ctx, added.id())
+	if err != nil {
+		return Result{}, err
+	}
+	// The ports are needed for the trial and for the check. A repeated command does neither.
+	patient := change.Changed && (!in.NoTrial || !spec.ChoosesCheck())
+	result, err := o.startAdded(ctx, name, added, s, change.Changed, patience{forSlowServer: patient, before: before})
+	if err == nil {
+		o.warnOfLocalState(ctx, added, result.Node, change.Notes)
+		err = o.offerPorts(ctx, added, spec, nil, &result)
+	}
+	result.Change = &change
+	if err != nil && result.Offer == nil { // An error that comes with an offer does not prevent the trial.
+		return result, err
+	}
+	// The check comes first, so that the trial has it, and so that a service keeps it whose trial fails.
+	var failure error
+	if !spec.ChoosesCheck() {
+		failure = h.addCheck(ctx, in, &result)
+	}
+	// A repeated command must not interrupt a service that has clients by now.
+	if failure == nil && change.Changed && !in.NoTrial {
+		if in.DataFrom == confchange.FromDisk {
+			before = before.withoutFiles()
+		}
+		failure = o.tryOnEachNode(ctx, added, before, &result)
+	}
+	if failure != nil {
+		result.Offer = nil // A client would take its success for that of the command.
+		return result, errors.Join(failure, err)
+	}
+	return result, err
+}
+
+// startAdded sees to it that the service of an Add is running. s is its state at rest. isNew is false if the service
+// was in cluster.conf before, because the user has repeated the command.
+func (o Operator) startAdded(
+	ctx context.Context, name string, added definition, s *api.Service, isNew bool, p patience,
+) (Result, error) {
+	// Reason is the service's last failure. A stop by a person clears it.
+	stoppedByPerson := s.State == api.ServiceDisabled && s.Reason == ""
+	switch {
+	case s.State == api.ServiceStopped && !added.settings().Autostart:
+		o.Progress("with autostart=0 the cluster does not start it automatically")
+		return resultOf(s, isNew), nil
+	case stoppedByPerson && !isNew:
+		return resultOf(s, isNew), fmt.Errorf(
+			`%s already exists, but an administrator has stopped it; run "haobox service start %s"`,
+			name, shell.Word(name))
+	case s.Up(), s.State == api.ServiceFailed, isNew && s.Reason != "":
+		return o.proveNew(ctx, added, isNew, p) // The cluster has acted by itself, so only the outcome is checked.
+	}
+	if err := o.enable(ctx, s.Name, anyNode); err != nil {
+		return resultOf(s, isNew), err
+	}
+	return o.proveNew(ctx, added, didChange, p)
+}
+
+// proveNew proves that a service which has just been added is running. Unlike proveRunning, it accepts that other
+// nodes cannot reach the service, because its port may be opened next. changed becomes Result.Changed.
+func (o Operator) proveNew(ctx context.Context, d definition, changed bool, p patience) (Result, error) {
+	top := config.Decode(d.doc).Set(resource.Builtin()).ByID(d.id())
+	if top == nil { // It cannot be read with the built-in rules alone, so there is no tree to take its ports from.
+		return o.proveRunning(ctx, d.id(), anyNode, changed)
+	}
+	if err := o.awaitPorts(ctx, top, o.observe(d), p); err != nil {
+		return Result{}, err
+	}
+	s, err := o.proveStarted(ctx, d.id())
+	if err != nil {
+		return Result{}, err
+	}
+	if s.Health.State == api.HealthFailing {
+		return Result{}, unhealthy(s, "")
+	}
+	return resultOf(s, changed), nil
+}
+
+// bringUp starts a service unless it runs, and proves that it runs.
+func (o Operator) bringUp(ctx context.Context, id string) (Result, error) {
+	if err := o.enable(ctx, id, anyNode); err != nil {
+		return Result{}, err
+	}
+	return o.proveRunning(ctx, id, anyNode, didChange)
+}

@@ -1,0 +1,11 @@
+package nfs_test
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/applets/rgmanager/agents/agentstest"
+	"github.com/haobox/haobox/applets/rgmanager/agents/nfs"
+	"github.com/haobox/haobox/applets/rgmanager/agents/storage"
+)
+
+func TestMain(m *testing.M) { agentstest.Main(m, nfs.Server, storage.NetFS) }

@@ -1,0 +1,9 @@
+package ocf_test
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/applets/rgmanager/agents/agentstest"
+)
+
+func TestMain(m *testing.M) { agentstest.Main(m) }

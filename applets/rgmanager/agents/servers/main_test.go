@@ -1,0 +1,9 @@
+package servers
+
+import (
+	"testing"
+
+	"github.com/haobox/haobox/applets/rgmanager/agents/agentstest"
+)
+
+func TestMain(m *testing.M) { agentstest.Main(m) }

@@ -1,0 +1,212 @@
+//go:build linux
+
+package rgmanagerhost
+
+import (
+	"encoding/json"
+	"errors"
+	"io"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"path"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/haobox/haobox/applets/rgmanager/availability"
+	"github.com/haobox/haobox/applets/rgmanager/executor"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/daemon"
+)
+
+// This file records when each service was available, as seen from this node, and saves those records in a file. After
+// each step of the core it looks at the services that have changed. From time to time it looks at all of them, which
+// is called a sweep. The "loop" is the one goroutine that may use the core.
+
+// These limits of the observer are all ours.
+const (
+	// sweepPause is the least time between two sweeps, for every ten services. A service whose record changes does
+	// not have to wait for a sweep.
+	sweepPause = 5 * time.Millisecond
+	// saveDelay collects changes for one write, and saveAtRest is the time between two writes without a change. Both
+	// are multiplied by 1 + file size/bytesPerDelay. A power loss loses the records of that much time.
+	saveDelay, saveAtRest = time.Second, time.Minute
+	bytesPerDelay         = 128 << 10
+	// lastSaveLimit is how long the end of the daemon waits for the disk.
+	lastSaveLimit = time.Second
+	// maxObservedBytes bounds the file when it is read.
+	maxObservedBytes = 128 << 20
+)
+
+// observer feeds an availability.Recorder from the loop, and saves it in a goroutine of its own.
+// The core only hears which services have never run here, and decides nothing on that.
+type observer struct {
+	d         *daemon.Daemon
+	file      string
+	startedAt time.Time
+	// unsaved has an element after a change.
+	unsaved chan struct{}
+
+	// mu guards recorder. It is never held during I/O.
+	mu       sync.Mutex
+	recorder *availability.Recorder
+
+	// The remaining fields belong to the loop. changed has the services whose records have changed in this step. The
+	// daemon adds them, and stepped empties it.
+	changed   map[string]bool
+	nextSweep time.Time
+	// neverRan has the services that have never run here, as of the last sweep.
+	neverRan []string
+}
+
+// startObserver loads the saved records in the background, and keeps saving until the daemon stops. Observations may
+// begin before the load has ended, because the recorder keeps them apart from the loaded ones.
+func startObserver(d *daemon.Daemon) *observer {
+	now := d.Env.Clock.Now()
+	o := &observer{
+		d: d, file: "/var/lib/haobox/rgmanager-" + url.PathEscape(d.Conf().Name) + ".availability", startedAt: now,
+		unsaved: make(chan struct{}, 1), recorder: availability.NewRecorder(now), changed: map[string]bool{},
+	}
+	ending, ended := make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(ended)
+		if err := o.load(); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			d.Warnf("read %s: %v; this node's availability records start over", o.file, err)
+		}
+		o.keepSaving(ending)
+	}()
+	d.OnStop(func() { close(ending); o.wait(lastSaveLimit, ended, nil) })
+	return o
+}
+
+// withRecorder calls f with the recorder at the present time.
+func (o *observer) withRecorder(f func(*availability.Recorder)) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	now, before := o.d.Env.Clock.Now(), o.recorder.Changes()
+	o.recorder.Advance(now, now.Sub(o.startedAt))
+	f(o.recorder)
+	// The send cannot block: the channel holds one element, and this is the only sender, under mu.
+	if o.recorder.Changes() != before && len(o.unsaved) == 0 {
+		o.unsaved <- struct{}{}
+	}
+}
+
+// stepped records what the core sees after a step. It reports whether neverRan has changed.
+func (o *observer) stepped(core *executor.Core) (neverRanChanged bool) {
+	now := o.d.Env.Clock.Now()
+	if !core.CanObserve() {
+		return false
+	}
+	o.withRecorder(func(r *availability.Recorder) {
+		if !now.Before(o.nextSweep) {
+			r.ObserveAll(core.ObserveAll(), core.Ready())
+			names := r.NeverRan()
+			neverRanChanged = !slices.Equal(names, o.neverRan)
+			o.neverRan = names
+			// The recorder counts a gap of more than MaxGap as unobserved, so the pause stays well below that.
+			pause := min(time.Duration(core.RecordCount()/10)*sweepPause, availability.MaxGap/2)
+			o.nextSweep = now.Add(pause)
+			return
+		}
+		for name := range o.changed {
+			if seen, exists := core.Observe(name); exists {
+				r.Observe(seen)
+			}
+		}
+	})
+	if len(o.changed) > 0 {
+		o.changed = map[string]bool{} // clear would keep its size, and slow down every later range over it.
+	}
+	return neverRanChanged
+}
+
+// noteEngine records the nodes that have left or joined. It is called before the core gets the event. A lost node
+// counts as silent since before corosync began to wait for it.
+func (o *observer) noteEngine(ev cluster.Event) {
+	m, is := ev.(cluster.Membership)
+	if !is {
+		return
+	}
+	conf := o.d.Conf()
+	silence := localnode.StackOf(o.d.Env).DetectionDelay(conf)
+	o.withRecorder(func(r *availability.Recorder) {
+		for _, id := range m.Left {
+			r.NodeLost(id, api.NodeName(conf, id), silence)
+		}
+		for _, id := range m.Joined {
+			r.NodeJoined(id)
+		}
+	})
+}
+
+// noteFenced records the loss of a node at the time at which a hypervisor has seen it go off, if there is one.
+func (o *observer) noteFenced(n api.FenceNode) {
+	if n.ProvenOffAt != 0 {
+		ago := o.d.Env.Clock.Now().Sub(time.UnixMilli(n.ProvenOffAt))
+		o.withRecorder(func(r *availability.Recorder) { r.NodeLost(n.ID, n.Name, ago) })
+	}
+}
+
+// noteCheck takes how long a service has been failing its health check. An instance of a clone does not count, because
+// another one may have served meanwhile.
+func (o *observer) noteCheck(service string, ago time.Duration) {
+	o.withRecorder(func(r *availability.Recorder) { r.CheckFailed(service, ago) })
+}
+
+// answer serves the records of the service that the query names. It also works before the daemon has joined the
+// cluster.
+func (o *observer) answer(req *http.Request) (out any, _ error) {
+	o.withRecorder(func(r *availability.Recorder) { out = r.Of(req.URL.Query().Get("service")) })
+	return out, nil
+}
+
+func (o *observer) load() error {
+	f, err := o.d.Env.FS.Open(o.file)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	var saved availability.Saved
+	if err := json.NewDecoder(io.LimitReader(f, maxObservedBytes)).Decode(&saved); err != nil {
+		return err
+	}
+	o.withRecorder(func(r *availability.Recorder) { r.Load(saved) })
+	return nil
+}
+
+// keepSaving returns after the write that follows the closing of ending.
+func (o *observer) keepSaving(ending <-chan struct{}) {
+	factor := time.Duration(1) // A larger file is written less often.
+	failing := false
+	for last := false; !last; {
+		o.wait(factor*saveAtRest, ending, o.unsaved)
+		last = o.wait(factor*saveDelay, ending, nil)
+		var saved availability.Saved
+		o.withRecorder(func(r *availability.Recorder) { saved = r.Save() })
+		text, _ := json.Marshal(saved)                   // It has only strings and integers.
+		_ = o.d.Env.FS.MkdirAll(path.Dir(o.file), 0o755) // The write says what is wrong.
+		err := o.d.Env.FS.WriteFile(o.file, text, 0o600)
+		if err != nil && !failing {
+			o.d.Warnf("save the availability records: %v; retrying in the background", err)
+		}
+		factor = time.Duration(1 + len(text)/bytesPerDelay)
+		failing = err != nil
+	}
+}
+
+// wait returns after the limit, or when done or wake is ready. It reports true only if done has ended the wait.
+func (o *observer) wait(limit time.Duration, done, wake <-chan struct{}) bool {
+	over, stop := o.d.Env.Clock.After(limit)
+	defer stop()
+	select {
+	case <-done:
+		return true
+	case <-wake:
+	case <-over:
+	}
+	return false
+}

@@ -1,0 +1,49 @@
+package agentproto_test
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/haobox/haobox/internal/agentproto"
+	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform/platformtest"
+)
+
+// TestLedger: what one agent leaves open, the next one on that machine finds.
+func TestLedger(t *testing.T) {
+	t.Parallel()
+	const guest, limit = "C/LP 1", 15 * time.Second
+	env := platformtest.NewEnv(t)
+	v, err := agentproto.FromText(agentproto.CallerOptions, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	first, next := agentproto.NewLedger(env.Env, v), agentproto.NewLedger(env.Env, v)
+	expect := func(when string, want time.Duration) {
+		t.Helper()
+		for _, l := range []*agentproto.Ledger{first, next} {
+			others := l.Remaining(agentproto.On, guest) + l.Remaining(agentproto.Off, "C/LP")
+			if got := l.Remaining(agentproto.Off, guest); got != want || others != 0 {
+				t.Errorf("%s: open for %v, want %v; other requests for %v", when, got, want, others)
+			}
+		}
+	}
+	end := first.Begin(agentproto.Off, guest, limit)
+	expect("under way, or its agent was killed", limit+api.RequestLifetime)
+	end(false)
+	expect("answered", 0)
+	first.Begin(agentproto.Off, guest, limit)(true)
+	first.Begin(agentproto.Off, guest, limit)(false)
+	expect("given up, whatever becomes of the next", api.RequestLifetime)
+
+	var log agentproto.Log
+	if err := next.AwaitOn(t.Context(), env.Clock, &log, guest, true); !errors.Is(err, agentproto.ErrOnDeferred) {
+		t.Errorf("with defer_on: %v", err)
+	}
+	_ = env.Clock.Sleep(t.Context(), api.RequestLifetime)
+	expect("expired", 0)
+	if links, _ := env.FS.ReadDir("/run/haobox/fence-requests"); len(links) > 0 {
+		t.Errorf("%d links are left", len(links))
+	}
+}

@@ -1,9 +1,0 @@
-package servers
-
-import (
-	"testing"
-
-	"github.com/haobox/haobox/internal/services/agents/agentstest"
-)
-
-func TestMain(m *testing.M) { agentstest.Main(m) }
