@@ -177,9 +177,13 @@ func TestCheck_CommandLeavesNothing(t *testing.T) {
 	expect(t, newProber(), check{Command: background}, "passed")
 	expect(t, newProber(), check{Command: background + "; wait", Timeout: time.Second / 5}, "silent: the command did")
 	for pid := range strings.FieldsSeq(string(must(os.ReadFile(file)))) {
-		if strings.Contains(new(procReader).text(pid, "cmdline"), "sleep") {
-			t.Errorf("process %s is left", pid)
-		}
+		// A killed process ends only when it next gets a processor.
+		platformtest.Eventually(t, "process "+pid+" ends", func() error {
+			if line := new(procReader).text(pid, "cmdline"); strings.Contains(line, "sleep") {
+				return fmt.Errorf("%q is left", line)
+			}
+			return nil
+		})
 	}
 }
 
