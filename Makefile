@@ -247,7 +247,7 @@ nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual mach
 	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
 		'make test-browser' 'make test-api-client' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts bond-loses-its-ports vlan-loses-its-parent"' \
 		'make vmlab VMLAB="memory-runs-out memory-runs-out-with-swap"' \
-		'make lab LAB=update-refused' 'make lab-recipes' 'make check CHECKS=nightly' \
+		'make lab LAB=update-refused' 'make lab-recipes' 'make check CHECKS=nightly' tools/without-features \
 		'make lab LAB=pacemaker-with-our-packages' 'make lab LAB="readme-pacemaker readme-cluster"' 'tools/check vulnerabilities'
 
 test-long: tools ## as root: what takes too long for CI; run it before you finish a change of a daemon

@@ -200,7 +200,7 @@ func (c *adviceChecker) check(line commandLine) string {
 	commands, flags := c.offers(path)
 	for _, word := range line.words[1:] {
 		hidden := len(path) == 1 && path[0] == haobox.Name && commands != nil &&
-			haobox.IsCommand(word)
+			applets.Haobox().IsCommand(word)
 		switch m := option.FindStringSubmatch(word); {
 		case m != nil && !slices.Contains(flags, m[1]):
 			return strings.Join(path, " ") + " has no option " + m[1]

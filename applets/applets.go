@@ -23,9 +23,14 @@ import (
 // it for a command that is not found.
 const ExitNotFound = 127
 
-// All returns the table sorted by name. It has the portable applets, and those for this operating system.
+// All returns the table sorted by name. It has the portable applets, those for this operating system, and those of the
+// features.
 func All() []applet.Entry {
+	UseFeatures()
 	all := slices.Concat(common(), native())
+	for _, f := range features {
+		all = append(all, f.Applets...)
+	}
 	slices.SortFunc(all, func(a, b applet.Entry) int { return strings.Compare(a.Name, b.Name) })
 	return all
 }
@@ -86,7 +91,7 @@ func isHaoboxCommand(a *applet.Applet, words []string) bool {
 		// This is how agents are called. They must start fast, and IsCommand would build the whole tree of commands.
 		return false
 	}
-	return haobox.IsCommand(words[0])
+	return Haobox().IsCommand(words[0])
 }
 
 // base is the last element of a path as a command is called; a login shell's

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/applets/feature/pacemaker"
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/haobox/config/explain"
+	"github.com/haobox/haobox/applets/haobox/node/sharedstorage"
 	"github.com/haobox/haobox/applets/qdiskd/quorumdisk"
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/catalog"
@@ -144,7 +144,7 @@ func effects(t *testing.T, doc *xmldoc.Document, rules resource.Rules) string {
 	page := explain.New(doc, rules)
 	withoutDisk := config.Decode(doc) // A layout has either the disk or the device.
 	withoutDisk.Quorumd = nil
-	all := []any{string(corosync), len(notes), pacemaker.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1),
+	all := []any{string(corosync), len(notes), sharedstorage.DLMWithFenced(c, ""), fencing.ConfigOf(c, 1),
 		c.FenceDaemon.OverridePath, c.NamedSecrets(), withoutDisk.Layout(),
 		disk, c.Logging("rgmanager"), c.RM, page.ClusterID, page.Nodes, page.Devices, page.Domains, page.Services}
 	all = append(all, fmt.Sprint(c.Metrics()))

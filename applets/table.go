@@ -7,16 +7,15 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/ccs"
 	"github.com/haobox/haobox/applets/ccs/ccstools"
-	zvm "github.com/haobox/haobox/applets/fence_zvm"
+	fencezvm "github.com/haobox/haobox/applets/fence_zvm/cmd/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/cmd/smapictl"
 	"github.com/haobox/haobox/applets/fence_zvm/cmd/smapid"
-	"github.com/haobox/haobox/applets/fenced/cmd/fencetools"
 	"github.com/haobox/haobox/applets/haobox"
+	"github.com/haobox/haobox/applets/internal/agentline"
 	"github.com/haobox/haobox/applets/ksys"
 	"github.com/haobox/haobox/applets/ksys/cmd/ksystools"
 	"github.com/haobox/haobox/applets/ksys/cmd/phasim"
 	"github.com/haobox/haobox/applets/rgmanager/cmd/rgtools"
-	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -29,15 +28,12 @@ func common() []applet.Entry {
 		{Applet: &ccstools.Dump, Group: applet.Tools, Links: []string{"sbin/ccs_config_dump"}},
 		{Applet: &ccstools.Validate, Group: applet.Tools, Links: []string{"sbin/ccs_config_validate"}},
 		{Applet: &ccstools.Tool, Group: applet.Tools, Links: []string{"sbin/ccs_tool"}},
-		agentWithTwoNames(&fencetools.IBMZ),
-		{Applet: &fencetools.IBMZHost, Group: applet.FenceAgents, Links: []string{"sbin/fence_ibmz_host"}},
-		{Applet: &fencetools.Libvirt, Group: applet.FenceAgents, Links: []string{"sbin/fence_libvirt"}},
-		agentWithTwoNames(zvmAgent("fence_zvm", "fence z/VM guests through SMAPI over IUCV", zvm.IUCV)),
-		agentWithTwoNames(zvmAgent("fence_zvmip", "fence z/VM guests through SMAPI over TCP/IP", zvm.IP)),
+		agentline.WithTwoNames(&fencezvm.IUCV),
+		agentline.WithTwoNames(&fencezvm.IP),
 		{Applet: &applet.Applet{
 			Name: haobox.Name, Section: 8, Class: applet.Tool, Summary: haobox.Summary,
 			Run: func(ctx context.Context, env platform.Env, args []string) error {
-				return haobox.Run(ctx, env, All(), args)
+				return Haobox().Run(ctx, env, args)
 			},
 		}, Links: []string{"sbin/haobox"}},
 		ksysApplet("ksys", applet.Agent, "share/cluster/ksys.sh"),
@@ -56,25 +52,6 @@ func common() []applet.Entry {
 		ksysApplet("startksys", applet.Agent, "lib/haobox/ksys/startksys"),
 		ksysApplet("startupmonksys", applet.Agent, "lib/haobox/ksys/startupmonksys"),
 		ksysApplet("stopksys", applet.Agent, "lib/haobox/ksys/stopksys"),
-	}
-}
-
-// agentWithTwoNames is the row of a fence agent whose usual name may be taken by the distribution's agent. It gets a
-// second name that only haobox uses.
-func agentWithTwoNames(a *applet.Applet) applet.Entry {
-	own := config.OwnAgentName(a.Name)
-	return applet.Entry{
-		Applet: a, Group: applet.FenceAgents, Aliases: []string{own}, Links: []string{"sbin/" + own, "sbin/" + a.Name},
-	}
-}
-
-// zvmAgent returns a fence agent for z/VM. transport is zvm.IUCV or zvm.IP.
-func zvmAgent(name, summary, transport string) *applet.Applet {
-	return &applet.Applet{
-		Name: name, Section: 8, Class: applet.Agent, Summary: summary,
-		Run: func(ctx context.Context, env platform.Env, args []string) error {
-			return fencetools.RunZVM(ctx, env, transport, args)
-		},
 	}
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/ccs/ccstools"
 	cmantool "github.com/haobox/haobox/applets/cman_tool"
-	haoboxsnmp "github.com/haobox/haobox/applets/feature/monitoring/cmd/haobox-snmp"
 	"github.com/haobox/haobox/applets/fenced/cmd/fenced"
 	"github.com/haobox/haobox/applets/fenced/cmd/fencetools"
 	"github.com/haobox/haobox/applets/luci/cmd/luci"
@@ -47,8 +46,6 @@ func native() []applet.Entry {
 		{Applet: &fencetools.SBD, Group: applet.FenceAgents, Aliases: []string{"fence_sbd"}},
 		{Applet: &fencetools.Tool, Group: applet.Tools, Links: []string{"sbin/fence_tool"}},
 		{Applet: &fenced.Applet, Group: applet.Daemons, Links: []string{"sbin/fenced"}},
-		{Applet: &haoboxsnmp.Applet, Group: applet.Daemons, Aliases: []string{haoboxsnmp.TrapName},
-			Links: []string{"sbin/haobox-snmp", "sbin/" + haoboxsnmp.TrapName}},
 		{Applet: &luci.Applet, Group: applet.Daemons, Links: []string{"sbin/luci"}},
 		{Applet: &mkqdisk.Applet, Group: applet.Tools, Links: []string{"sbin/mkqdisk"}},
 		{Applet: &modclusterd.Applet, Group: applet.Daemons, Links: []string{"sbin/modclusterd"}},

@@ -20,14 +20,14 @@ import (
 func typed(t *testing.T, words string) string {
 	t.Helper()
 	env := platformtest.NewEnv(t)
-	exit.Status(haobox.Run(t.Context(), env.Env, applets.All(), strings.Split("haobox "+words, " ")), env.Stderr)
+	exit.Status(applets.Haobox().Run(t.Context(), env.Env, strings.Split("haobox "+words, " ")), env.Stderr)
 	return env.Stdout.String() + env.Stderr.String()
 }
 
 func TestTree_StaysSmall(t *testing.T) {
 	t.Parallel()
 	help := typed(t, "help")
-	commands := haobox.App(nil).VisibleCommands()
+	commands := applets.Haobox().App().VisibleCommands()
 	if lines := strings.Count(help, "\n"); len(commands) > 20 || lines > 65 {
 		t.Errorf("there are %d commands, and the help has %d lines", len(commands), lines)
 	}
@@ -60,7 +60,7 @@ func TestTree_OptionsHaveOneName(t *testing.T) {
 			walk(path+" "+sub.Name, sub)
 		}
 	}
-	for _, c := range haobox.App(nil).Commands {
+	for _, c := range applets.Haobox().App().Commands {
 		walk(c.Name, c)
 	}
 }
@@ -77,7 +77,7 @@ func TestTree_AllCommandsAcceptYes(t *testing.T) {
 			}
 		}
 	}
-	walk("", haobox.App(nil).Commands)
+	walk("", applets.Haobox().App().Commands)
 }
 
 func TestTree_Answers(t *testing.T) {

@@ -75,7 +75,7 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 	// The other programs in the binary, such as clustat, are subcommands too. They are offered only once a letter has
 	// been typed, because they would bury the commands.
 	if command == root && current != "" {
-		for _, program := range t.all {
+		for _, program := range t.Applets {
 			out = append(out, program.Name+"\t"+program.Summary)
 		}
 	}

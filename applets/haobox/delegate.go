@@ -21,9 +21,9 @@ import (
 )
 
 // runApplet runs the applet args[0] in this process. A failure gets the name and the exit status of the command in c.
-// An applet that t.all lacks is one that is built only for Linux.
+// An applet that t.Applets lacks is one that is built only for Linux.
 func (t tool) runApplet(c *cli.Context, env platform.Env, args ...string) error {
-	for _, e := range t.all {
+	for _, e := range t.Applets {
 		if e.Name != args[0] {
 			continue
 		}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/feature/drill"
+	"github.com/haobox/haobox/applets/haobox/drill"
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
 )

@@ -14,6 +14,7 @@ package haobox
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -36,8 +37,7 @@ const (
 // tool is the command as a whole. It assembles the groups of commands, and has the help and the completion.
 type tool struct {
 	connection
-	// all is the table of applets.
-	all []applet.Entry
+	Program
 	// args is the command line as it was typed.
 	args []string
 }
@@ -45,15 +45,23 @@ type tool struct {
 // setupCommands create a cluster on this machine, or add the machine to one.
 type setupCommands struct{ connection }
 
-// Run runs "haobox ARGS". all is the table of applets. The caller passes it in, because it includes this applet too.
-func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []string) error {
+// Program is haobox with what it cannot import.
+type Program struct {
+	// Applets is the table of applets, which includes this one.
+	Applets []applet.Entry
+	// Commands are those of the features.
+	Commands []Command
+}
+
+// Run runs "haobox ARGS".
+func (p Program) Run(ctx context.Context, env platform.Env, args []string) error {
 	out := &jsonOutput{to: env.Stdout}
 	// Standard output is wrapped only for --json, because the wrapper hides whether it is a terminal.
 	if wantsJSON(args) {
 		env.Stdout = out
 	}
 	term := terminal{env: env, prompter: new(prompt.Prompter)}
-	t := tool{connection: connection{terminal: term}, all: all, args: args}
+	t := tool{connection: connection{terminal: term}, Program: p, args: args}
 	app := t.app()
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
@@ -67,17 +75,18 @@ func Run(ctx context.Context, env platform.Env, all []applet.Entry, args []strin
 }
 
 // IsCommand reports whether a word is a command of haobox.
-func IsCommand(word string) bool { return App(nil).Command(word) != nil }
+func (p Program) IsCommand(word string) bool { return p.App().Command(word) != nil }
 
-// App returns the tree of commands, for tests and generators to read. all is the table of applets.
-func App(all []applet.Entry) *cli.App { return tool{all: all}.app() }
+// App returns the tree of commands, for tests and generators to read.
+func (p Program) App() *cli.App { return tool{Program: p}.app() }
 
-// app returns the command line with all commands.
+// app returns the command line with the commands of the core, and those of the features.
 func (t tool) app() *cli.App {
 	// t is a copy, so each App gets its own place for the values of --server and the related options.
-	t.server = &server{given: map[string]string{}}
+	t.server = &server{given: map[string]string{}, needs: maps.Clone(coreNeeds)}
 	app := &cli.App{Name: Name, Usage: Summary, Commands: t.commands(), Action: t.root,
 		OnUsageError: cmdline.UsageError}
+	t.addCommands(app)
 	app.CustomAppHelpTemplate = helpHead // Without one, cmdline would enable the library's completion.
 	t.offerServer(app)
 	app.Flags = append(app.Flags,
@@ -120,7 +129,7 @@ func (t tool) root(c *cli.Context) error {
 // listing is the output of --list and --list-full.
 func (t tool) listing(full bool) string {
 	var b strings.Builder
-	for _, e := range t.all {
+	for _, e := range t.Applets {
 		b.WriteString(e.Name)
 		if full {
 			fmt.Fprintf(&b, "\t%s\t%d\t%s\t%s\t%s",

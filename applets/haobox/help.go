@@ -119,7 +119,7 @@ func (t tool) appletList() string {
 	var b strings.Builder
 	for _, group := range applet.Groups() {
 		var names []string
-		for _, e := range t.all {
+		for _, e := range t.Applets {
 			if e.Group == group {
 				names = append(names, e.Name)
 			}
@@ -140,12 +140,12 @@ func (t tool) help() *cli.Command {
 			if slices.ContainsFunc(c.Args().Slice(), func(w string) bool { return strings.HasPrefix(w, "-") }) {
 				return usage(c, "name only the command") // An option could take --help as its value.
 			}
-			for _, e := range t.all {
+			for _, e := range t.Applets {
 				if e.Answers(name) && c.App.Command(name) == nil {
 					return e.Run(c.Context, t.env, words)
 				}
 			}
-			return Run(c.Context, t.env, t.all, append([]string{Name}, words...))
+			return t.Run(c.Context, t.env, append([]string{Name}, words...))
 		},
 	}
 }

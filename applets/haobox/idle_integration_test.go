@@ -3,13 +3,10 @@
 package haobox
 
 import (
-	"maps"
 	"strings"
 	"testing"
 
 	"github.com/haobox/haobox/internal/util/cmdtest"
-	"github.com/haobox/haobox/platform/host"
-	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // fourNodes is the configuration of the tests with real daemons.
@@ -17,14 +14,6 @@ const fourNodes = `<cluster name="c" config_version="1"><fence_daemon clean_star
 <clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/>
 <clusternode name="n3" nodeid="3"/><clusternode name="n4" nodeid="4"/>
 </clusternodes><rm><service name="web"/></rm></cluster>`
-
-// envOf is for running a command of a node in the test's process.
-func envOf(t *testing.T, n *cmdtest.Node) *platformtest.Env {
-	env := platformtest.NewEnv(t)
-	env.FS = host.NewFS(n.Root)
-	maps.Copy(env.Vars, n.Vars)
-	return env
-}
 
 // TestIdle: the word for a node is given only when its name was typed, or with
 // -y, and only for a member of the cluster without rgmanager.
@@ -52,9 +41,9 @@ func TestIdle(t *testing.T) {
 		{name: "nobody waits for it", args: "-y n4", out: "No service is waiting for n4"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			env := envOf(t, nodes[0])
+			env := nodes[0].Env(t)
 			env.Vars["USER"], env.Vars["SUDO_USER"] = "root", "fred"
-			err := Run(t.Context(), env.WithStdin(tc.typed), nil,
+			err := Program{}.Run(t.Context(), env.WithStdin(tc.typed),
 				append([]string{"haobox", "node", "idle"}, strings.Fields(tc.args)...))
 			if tc.fault == "" && err != nil ||
 				tc.fault != "" && (err == nil || !strings.Contains(err.Error(), tc.fault)) {

@@ -17,6 +17,9 @@ import (
 // watchPause is the pause of "qdisk show --watch": qdiskd's default interval.
 const watchPause = time.Second
 
+// quorumCommands are "haobox quorum disk".
+type quorumCommands struct{ terminal }
+
 // qdisk is "haobox quorum disk".
 func (qc quorumCommands) qdisk(conn connection) *cli.Command {
 	return &cli.Command{

@@ -18,18 +18,12 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 )
 
-// machineFreeCommands have nothing to do with a real cluster, so HAOBOX_SERVER does not hinder them.
-var machineFreeCommands = []string{"help", "version", "demo", "config simulate"}
-
-// unprivilegedCommands need root only for some of the files that they may be given.
-var unprivilegedCommands = slices.Concat(machineFreeCommands, []string{
-	"config check", "config corosync", "config explain", "config export", "config import", "config migrate",
-	"fence zvm-setup", "node install", "node uninstall", "quorum disk show",
-})
-
-// isAmong reports whether a command, or one above it, is in a list.
-func isAmong(command string, list []string) bool {
-	return slices.ContainsFunc(list, func(name string) bool { return strings.HasPrefix(command+" ", name+" ") })
+// coreNeeds has the commands of the core that need less than root on a node.
+var coreNeeds = map[string]Needs{
+	"help": NeedsNothing, "version": NeedsNothing,
+	"config check": NeedsFiles, "config corosync": NeedsFiles, "config explain": NeedsFiles,
+	"config migrate": NeedsFiles, "fence zvm-setup": NeedsFiles, "node install": NeedsFiles,
+	"node uninstall": NeedsFiles, "quorum disk show": NeedsFiles,
 }
 
 // connection leads to the cluster on which a command acts: that of this machine, or with --server one behind luci.
@@ -48,6 +42,8 @@ type server struct {
 	given map[string]string
 	// remote has the commands that accept --server.
 	remote []*cli.Command
+	// needs says by a command's name what it and its subcommands need.
+	needs map[string]Needs
 	// cluster is nil unless the command runs with a server. It has not been contacted until opened is true.
 	cluster *remote.Cluster
 	opened  bool
@@ -84,31 +80,32 @@ func (cn connection) offerServer(app *cli.App) {
 		}
 		app.Flags = append(app.Flags, &cli.StringFlag{Name: o.name, Usage: o.usage, Action: remember})
 	}
-	cn.guardCommands("", app.Commands)
+	cn.guardCommands("", NeedsNode, app.Commands)
 }
 
 // guardCommands applies guardAction to commands and to all their subcommands. prefix has the names of the commands
-// above them, each followed by a space.
-func (cn connection) guardCommands(prefix string, commands []*cli.Command) {
+// above them, each followed by a space, and above is what those need.
+func (cn connection) guardCommands(prefix string, above Needs, commands []*cli.Command) {
 	for _, command := range commands {
 		name := prefix + command.Name
-		cn.guardCommands(name+" ", command.Subcommands)
+		needs := cmp.Or(cn.server.needs[name], above)
+		cn.guardCommands(name+" ", needs, command.Subcommands)
 		if command.Action != nil {
 			isRemote := slices.Contains(cn.server.remote, command)
-			command.Action = cn.guardAction(name, isRemote, command.Action)
+			command.Action = cn.guardAction(needs, isRemote, command.Action)
 		}
 	}
 }
 
 // guardAction returns an action that first chooses the server, or checks the user if there is none.
-func (cn connection) guardAction(command string, isRemote bool, action cli.ActionFunc) cli.ActionFunc {
+func (cn connection) guardAction(needs Needs, isRemote bool, action cli.ActionFunc) cli.ActionFunc {
 	return func(c *cli.Context) error {
-		if err := cn.chooseServer(command, isRemote); err != nil {
+		if err := cn.chooseServer(needs, isRemote); err != nil {
 			return usage(c, "%w", err)
 		}
 		if cn.server.cluster != nil {
 			defer cn.server.cluster.Close()
-		} else if err := localnode.CheckRoot(cn.env); err != nil && !isAmong(command, unprivilegedCommands) {
+		} else if err := localnode.CheckRoot(cn.env); err != nil && needs == NeedsNode {
 			return failed(c, err)
 		}
 		return action(c)
@@ -116,7 +113,7 @@ func (cn connection) guardAction(command string, isRemote bool, action cli.Actio
 }
 
 // chooseServer sets cn.server.cluster if the options or the environment name a server.
-func (cn connection) chooseServer(command string, isRemote bool) error {
+func (cn connection) chooseServer(needs Needs, isRemote bool) error {
 	values := map[string]string{}
 	for _, o := range serverOptions {
 		value, given := cn.server.given[o.name]
@@ -128,7 +125,7 @@ func (cn connection) chooseServer(command string, isRemote bool) error {
 	switch {
 	case values["server"] == "" && len(cn.server.given) > 0:
 		return errors.New("the options before the command need --server URL")
-	case values["server"] == "" || isAmong(command, machineFreeCommands):
+	case values["server"] == "" || needs == NeedsNothing:
 		return nil
 	case !isRemote:
 		return errNotRemote

@@ -81,7 +81,7 @@ func didYouMean(choices []string) string {
 // unknownCommand is the error for "haobox WORD".
 func (t tool) unknownCommand(c *cli.Context, word string) error {
 	others := map[string][]string{"version": {"--version"}}
-	for _, program := range t.all { // These are the applets: the other programs in this binary.
+	for _, program := range t.Applets { // These are the applets: the other programs in this binary.
 		others[program.Name] = []string{program.Name}
 	}
 	return usage(c, "unknown command or applet '%s'%s", word,

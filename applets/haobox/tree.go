@@ -11,8 +11,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/feature/demo"
-	"github.com/haobox/haobox/applets/feature/simulate"
 	"github.com/haobox/haobox/applets/haobox/cmd/doctor"
 	"github.com/haobox/haobox/applets/haobox/cmd/install"
 	"github.com/haobox/haobox/applets/haobox/cmd/report"
@@ -27,7 +25,6 @@ func (t tool) commands() []*cli.Command {
 			setupCommands{conn}.initCluster(),
 			setupCommands{conn}.join(),
 			conn.remote(drillCommand{conn}.drill()),
-			demo.Command(t.env, t.all),
 			t.help()),
 		underHeading("Monitor",
 			conn.remote(statusCommands{conn}.status()),
@@ -39,8 +36,7 @@ func (t tool) commands() []*cli.Command {
 		underHeading("Manage",
 			conn.remote(serviceCommands{conn}.service()),
 			postgresCommands{conn}.postgres(),
-			t.node(), t.cluster(), t.fence(), t.quorum(), t.config(), t.security(),
-			rollCommand{connection: conn, args: t.args}.command()),
+			t.node(), t.cluster(), t.fence(), t.quorum(), t.config(), t.security()),
 		t.unlisted(),
 	)
 }
@@ -59,7 +55,6 @@ func (t tool) unlisted() []*cli.Command {
 		setupCommands{t.connection}.invitations(),
 		hostCommands{t.terminal}.storage(),
 		t.version(),
-		quorumCommands{t.terminal}.vote(),
 	}
 	for _, c := range commands {
 		c.Hidden = true
@@ -94,8 +89,8 @@ func (t tool) node() *cli.Command {
 		conn.remote(maintenanceCommands{conn}.idle()),
 		conn.remote(attributeCommands{conn}.attribute()),
 		t.unfence(),
-		install.Command(t.env, t.all),
-		install.Uninstall(t.env, t.all),
+		install.Command(t.env, t.Applets),
+		install.Uninstall(t.env, t.Applets),
 	})
 }
 
@@ -121,10 +116,7 @@ func (t tool) config() *cli.Command {
 	return extend(t.remote(configCommands{t.connection}.config()), []*cli.Command{
 		t.configCheck(),
 		files.explain(),
-		simulate.Command(t.env),
 		files.migrate(),
-		importCommand{t.terminal}.importCIB(),
-		files.export(),
 		files.corosyncConf(),
 	})
 }

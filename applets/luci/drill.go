@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/haobox/haobox/applets/feature/drill"
+	"github.com/haobox/haobox/applets/haobox/drill"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"

@@ -69,7 +69,8 @@ var floors = [][]string{
 // commands are the command lines. They put the products together, so they stand above the floors.
 var commands = []string{
 	"applets", "applets/*/cmd/...", "applets/haobox", "applets/ccs/...", "applets/cman_tool", "applets/internal/...",
-	"applets/feature/*/cmd/...", "applets/feature/demo", "applets/feature/simulate",
+	"applets/feature", "applets/feature/*/*cmd", "applets/feature/demo", "applets/feature/monitoring",
+	"applets/feature/simulate",
 }
 
 // serviceLayers are the packages that make rgmanager, from the bottom.
@@ -100,7 +101,7 @@ var proxyUsers = []string{
 
 // layerRules let a folder import only lower floors, and a layer of rgmanager only lower layers.
 func layerRules() (all []rule) {
-	below := []string{"applets/feature/...", "applets/fenced/hypervisor/..."}
+	below := []string{"applets/fenced/hypervisor/..."}
 	for _, floor := range floors {
 		var folders []string
 		for _, name := range floor {
@@ -145,6 +146,9 @@ var rules = append(layerRules(), []rule{
 	{from: []string{"applets/haobox"}, forbidden: []string{"applets/*/cmd/..."},
 		allowed: []string{"applets/haobox/cmd/..."},
 		why:     "haobox imports its own subcommands and no other command"},
+	{from: []string{"./..."}, except: []string{"applets", "applets/feature/*/..."}, direct: true,
+		forbidden: []string{"applets/feature/*/..."},
+		why:       "only the table imports a feature, so that it can be deleted"},
 	{from: []string{"applets/fenced/cmd/fenced", "applets/qdiskd/cmd/qdiskd"},
 		forbidden: []string{"applets/haobox/...", "applets/ricci/...", "applets/luci/..."},
 		why:       "fencing and quorum never need the code that administers a node"},
@@ -158,7 +162,7 @@ var rules = append(layerRules(), []rule{
 		why: "what tests need is not a part of the product"},
 	{from: []string{"./..."},
 		except: slices.Concat(support, simulators,
-			[]string{".", "applets", "applets/haobox", "applets/feature/demo",
+			[]string{".", "applets", "applets/feature/demo",
 				"applets/ksys/cmd/phasim", "applets/fence_zvm/cmd/smapid"}),
 		forbidden: simulators,
 		why: "what runs in production cannot reach a simulator; " +
@@ -359,6 +363,7 @@ func TestDeps_RulesBite(t *testing.T) {
 		"applets/fence_zvm/a":         {"internal/util/webproxy"},
 		"applets/ksys/cmd/one":        {"applets/applet", "applets/luci/cmd/two"},
 		"applets/luci/cmd/two":        {"applets/applet"},
+		"applets/ricci/a":             {"applets/feature/roll"},
 	} {
 		all[full(from)] = new(listed)
 		for _, name := range imports {
@@ -374,6 +379,7 @@ func TestDeps_RulesBite(t *testing.T) {
 		"fenceexec imports applets/rgmanager/agents", "scheduler imports applets/rgmanager/state",
 		"ksys imports os/exec", "cmd/one imports applets/luci/cmd/two", "haobox/a imports os/user",
 		"haobox/b imports github.com/urfave/cli/v2", "fence_zvm/a imports internal/util/webproxy",
+		"ricci/a imports applets/feature/roll", "only the table imports a feature",
 	}
 	if len(got) != len(want) {
 		t.Errorf("got %d violations, want %d:\n%s", len(got), len(want), strings.Join(got, "\n"))
@@ -580,17 +586,15 @@ func TestDeps_SourceRulesBite(t *testing.T) {
 
 // agentNamers are the files and folders that may know a fence agent by its name, with the reason.
 var agentNamers = map[string]string{
-	"conf/config/fenceagent.go":     "the table",
-	"applets/fence_zvm":             "its driver and its simulator",
-	"applets/feature/hmc":           "its driver",
-	"applets/feature/libvirt":       "its driver",
-	"applets/fenced/hypervisor":     "the drivers",
-	"conf/config/fenceibmz.go":      "the rules for devices of the HMC in cluster.conf",
-	"conf/config/zvmaddress.go":     "the rules for devices of z/VM in cluster.conf",
-	"applets/haobox/config/rhel6":   "what has changed for each agent since RHEL 6",
-	"applets/feature/simulate":      "the simulators",
-	"applets/table.go":              "the names of the commands",
-	"applets/fenced/cmd/fencetools": "their command lines",
+	"conf/config/fenceagent.go":   "the table",
+	"applets/fence_zvm":           "its driver and its simulator",
+	"applets/feature/hmc":         "its driver",
+	"applets/feature/libvirt":     "its driver",
+	"applets/fenced/hypervisor":   "the drivers",
+	"conf/config/fenceibmz.go":    "the rules for devices of the HMC in cluster.conf",
+	"conf/config/zvmaddress.go":   "the rules for devices of z/VM in cluster.conf",
+	"applets/haobox/config/rhel6": "what has changed for each agent since RHEL 6",
+	"applets/feature/simulate":    "the simulators",
 }
 
 // namesAgent reports whether a piece of source is the name of a hypervisor's fence agent, or a constant for one.

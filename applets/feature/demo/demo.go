@@ -12,6 +12,8 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/feature"
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/platform"
 )
@@ -24,9 +26,11 @@ type tool struct {
 	all []applet.Entry
 }
 
-// Command returns "haobox demo". all is the table of applets.
-func Command(env platform.Env, all []applet.Entry) *cli.Command {
-	t := tool{env: env, all: all}
+// Feature is "haobox demo".
+var Feature = feature.Feature{Commands: []haobox.Command{{After: "drill", Needs: haobox.NeedsNothing, New: command}}}
+
+func command(s haobox.Session) *cli.Command {
+	t := tool{env: s.Env, all: s.Applets}
 	service := t.demoService()
 	return &cli.Command{
 		Name:  "demo",

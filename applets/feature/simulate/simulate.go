@@ -1,4 +1,4 @@
-// Package simulate is "haobox config simulate": the command line of applets/feature/simulate/sim.
+// Package simulate is "haobox config simulate": the command line of package sim.
 package simulate
 
 import (
@@ -13,7 +13,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/feature"
 	"github.com/haobox/haobox/applets/feature/simulate/sim"
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
@@ -42,9 +44,13 @@ type tool struct {
 	env platform.Env
 }
 
-// Command returns "haobox config simulate".
-func Command(env platform.Env) *cli.Command {
-	t := tool{env: env}
+// Feature is "haobox config simulate".
+var Feature = feature.Feature{Commands: []haobox.Command{
+	{After: "config explain", Needs: haobox.NeedsNothing, New: command},
+}}
+
+func command(s haobox.Session) *cli.Command {
+	t := tool{env: s.Env}
 	return &cli.Command{
 		Name:      "simulate",
 		Usage:     "test a cluster.conf against random failures in a simulation",

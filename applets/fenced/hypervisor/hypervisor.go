@@ -1,18 +1,14 @@
-// Package hypervisor lists the kinds of hypervisor that haobox speaks to. Each kind has a folder here, with its fence
-// agents and its driver. For z/VM, zvm/core.go switches a guest off, and zvm/watcher.go gets the event when a guest
-// ends. For KVM, these are libvirt/power.go and libvirt/watcher.go. hmc switches partitions of IBM Z off, and gets no
-// events.
+// Package hypervisor lists the kinds of hypervisor that haobox speaks to: z/VM, and those of the features.
 //
 // # Adding a kind
 //
-// A new kind gets a folder beside these, and provides three things:
+// A new kind is a folder in applets/feature, and provides three things:
 //
-//   - A fence agent, built on package fencing/agentproto. It exits with 0 for "off" and "reboot" only if the
-//     hypervisor confirms that the guest is off. It accepts the options verify_plug and skip_wait_on. Like every
-//     command, it has a row in applets/table.go.
-//   - A row in the table of config/fenceagent.go, with what the lower layers must know of the agent. The line
+//   - A fence agent, built on package agentproto. It exits with 0 for "off" and "reboot" only if the
+//     hypervisor confirms that the guest is off. It accepts the options verify_plug and skip_wait_on.
+//   - A row in the table of conf/config/fenceagent.go, with what the lower layers must know of the agent. The line
 //     "Can lose" of haobox status and the checks of cluster.conf follow from it.
-//   - A [driver.Driver], listed in [All]. It reports the end of a guest, tries a password, finds the guest that a
+//   - A [driver.Driver] in its Feature. It reports the end of a guest, tries a password, finds the guest that a
 //     machine is, and supplies the flags of "haobox init", the checks of "haobox doctor" and the form of the web
 //     console luci. A drill needs only the agent.
 //
@@ -21,18 +17,20 @@ package hypervisor
 
 import (
 	"path"
+	"slices"
 
-	"github.com/haobox/haobox/applets/feature/hmc"
-	"github.com/haobox/haobox/applets/feature/libvirt"
 	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fenced/guestwatch"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 )
 
+var drivers = []driver.Driver{zvm.Driver{}}
+
+// Add adds the drivers of a feature. It must come before any other call.
+func Add(more ...driver.Driver) { drivers = append(drivers, more...) }
+
 // All returns the drivers of all kinds of hypervisor.
-func All() []driver.Driver {
-	return []driver.Driver{zvm.Driver{}, hmc.Driver{}, libvirt.Driver{}}
-}
+func All() []driver.Driver { return slices.Clone(drivers) }
 
 // Drivers returns the part of all drivers that package fencing needs.
 func Drivers() (set guestwatch.Set) {

@@ -1,10 +1,9 @@
 package nodeapi
 
 import (
-	"github.com/haobox/haobox/applets/feature/drill"
-	"github.com/haobox/haobox/applets/feature/roll"
 	"github.com/haobox/haobox/applets/fenced/ondemand"
 	"github.com/haobox/haobox/applets/haobox/cluster/link"
+	"github.com/haobox/haobox/applets/haobox/drill"
 	"github.com/haobox/haobox/applets/haobox/fencedevice"
 	"github.com/haobox/haobox/applets/haobox/monitor/alerting"
 	"github.com/haobox/haobox/applets/haobox/monitor/logs"
@@ -43,7 +42,7 @@ func Table(node clusterops.Local) rpc.Table {
 	disk, monitor := qdisk.Handlers{Node: node}, alerting.Handlers{Node: node}
 	observer, data := nodeview.NewHandlers(node.Env), appdata.Node{Env: node.Env}
 	links := link.Handlers{Node: node}
-	return rpc.Table{
+	table := rpc.Table{
 		// The state of the cluster
 		clusterops.GetHealth.Handle(general.GetHealth),
 		clusterops.GetStatus.Handle(general.GetStatus),
@@ -196,17 +195,13 @@ func Table(node clusterops.Local) rpc.Table {
 		truststore.Exchange.Handle(trusts.Deliver),
 		truststore.GetFingerprint.Handle(records.Fingerprint),
 
-		// Long operations, and the roll
+		// Long operations
 		longop.List.Handle(LongOperations(node).List),
 		longop.Follow.Handle(LongOperations(node).Follow),
 		longop.Resume.Handle(LongOperations(node).Resume),
 		longop.Cancel.Handle(LongOperations(node).Cancel),
 		longop.Interrupt.Handle(LongOperations(node).Interrupt),
 		longop.Exchange.Handle(LongOperations(node).Exchange),
-		roll.Preview.Handle(roll.Handlers{Node: node}.Preview),
-		roll.Start.Handle(roll.Handlers{Node: node}.Start),
-		roll.Abort.Handle(roll.Handlers{Node: node}.Abort),
-		roll.Instruct.Handle(roll.Handlers{Node: node}.Instruct),
 
 		// Drills and PostgreSQL
 		drill.Plan.Handle(drills.Plan),
@@ -256,19 +251,24 @@ func Table(node clusterops.Local) rpc.Table {
 		keystore.Share.Handle(daemon.ShareSecrets(node.Env)),
 		preflight.TryHealthChecks.Handle(api.NewClient(node.Env.FS).TryHealthChecks),
 	}
+	for _, e := range extensions {
+		table = append(table, e.Table(node)...)
+	}
+	return table
 }
 
 // LongOperations returns a node's part in the long operations, with all their kinds.
 func LongOperations(node clusterops.Local) longop.Member {
-	return longop.Member{Node: node, Kinds: []longop.AnyKind{
-		// The roll
-		roll.Kind,
-
+	var kinds []longop.AnyKind
+	for _, e := range extensions {
+		kinds = append(kinds, e.Kinds...)
+	}
+	return longop.Member{Node: node, Kinds: append(kinds,
 		// Nodes, the key and the quorum disk
 		lifecycle.Starting, lifecycle.Stopping, lifecycle.Destroying, lifecycle.Removing, lifecycle.Replacing,
 		invitation.Adding, rekey.Changing, qdisk.Adding,
 
 		// Drills and PostgreSQL
 		drill.Kind, service.RestoreKind, service.UpgradeKind, service.RestartKind,
-	}}
+	)}
 }

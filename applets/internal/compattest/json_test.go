@@ -40,10 +40,11 @@ var encoders = map[string]int{
 
 	module + "applets/internal/cmdline.PrintJSON":                   1,
 	"(" + module + "applets/haobox.terminal).result":                1,
+	"(" + module + "applets/haobox.Session).Result":                 1,
 	"(*" + module + "applets/fence_zvm/cmd/smapictl.printer).print": 1,
 }
 
-var commandFolder = regexp.MustCompile(`^applets/(haobox$|ccs|cman_tool|internal/|.*/cmd/)`)
+var commandFolder = regexp.MustCompile(`^applets/(haobox$|ccs|cman_tool|internal/|.*cmd\b|feature/monitoring$)`)
 
 // mayPrint reports whether the sources of a package are searched for calls of encoders.
 func mayPrint(pkg string) bool {

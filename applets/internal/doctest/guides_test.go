@@ -15,7 +15,6 @@ import (
 
 	"github.com/haobox/haobox/applets"
 	"github.com/haobox/haobox/applets/applet"
-	"github.com/haobox/haobox/applets/haobox"
 )
 
 // readPages returns the text of each file that matches one of the patterns, by its name.
@@ -80,7 +79,7 @@ func commandFault(app *cli.App, arguments string) string {
 func TestGuides_CommandsExist(t *testing.T) {
 	atTop(t)
 	all := applets.All()
-	app, checked := haobox.App(all), 0
+	app, checked := applets.Haobox().App(), 0
 	for _, wrong := range []string{"disarm", "service melt shop", "roll --restart -- true"} {
 		if commandFault(app, wrong) == "" {
 			t.Errorf("found no fault in %q", wrong)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httputil"
@@ -18,6 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -80,6 +82,14 @@ func (n *Node) Command(args ...string) *exec.Cmd {
 		cmd.Env = append(cmd.Env, name+"="+value)
 	}
 	return cmd
+}
+
+// Env is for running a command of the node in the test's process.
+func (n *Node) Env(t *testing.T) *platformtest.Env {
+	env := platformtest.NewEnv(t)
+	env.Root, env.FS = n.Root, host.NewFS(n.Root)
+	maps.Copy(env.Vars, n.Vars)
+	return env
 }
 
 // Must runs a command that must succeed, and returns its output.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/fenced/ondemand"
+	"github.com/haobox/haobox/applets/internal/agentline"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/exit"
@@ -72,7 +73,7 @@ func runDomain(ctx context.Context, env platform.Env, args []string) error {
 
 func awaitFencing(ctx context.Context, env platform.Env, operands []string) error {
 	if len(operands) == 0 {
-		announceInput(env, "fence_domain") // A person at a terminal is told why it waits.
+		agentline.AnnounceInput(env, "fence_domain") // A person at a terminal is told why it waits.
 	}
 	r, err := parseDomain(env.Stdin, operands)
 	if err == nil && r.action != "on" { // "on" is unfencing, which only fenced does

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/agentline"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/api"
@@ -63,7 +64,7 @@ func runQdisk(ctx context.Context, env platform.Env, args []string) error {
 			return qdiskAction(ctx, env, action, v, log)
 		})
 	}
-	return runAgent(ctx, env, qdiskOptions, args, agent)
+	return agentline.Run(ctx, env, qdiskOptions, args, agent)
 }
 
 // qdiskAction carries out an action, and returns the exit status.

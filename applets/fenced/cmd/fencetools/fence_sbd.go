@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/internal/agentline"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/daemon"
@@ -53,7 +54,7 @@ func runSBD(ctx context.Context, env platform.Env, args []string) error {
 			return sbdAction(ctx, env, action, v, log)
 		})
 	}
-	return runAgent(ctx, env, sbdOptions, args, agent)
+	return agentline.Run(ctx, env, sbdOptions, args, agent)
 }
 
 // sbdAction carries out an action, and returns the exit status.

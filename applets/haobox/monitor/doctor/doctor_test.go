@@ -224,8 +224,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"no list of modules", plant(func(f *Facts) { f.Installed = nil }),
 			`^unknown kernel cannot tell whether this kernel has xfs`},
 		{"what a driver has found", plant(func(f *Facts) {
-			f.FromDrivers["libvirt"] = driver.Findings{{Verdict: severity.Warning, Text: "X", Fix: "Y", Safe: true}}
-		}), `^warning libvirt X -> Y safe$`},
+			f.FromDrivers["machine"] = driver.Findings{{Verdict: severity.Warning, Text: "X", Fix: "Y", Safe: true}}
+		}), `^warning machine X -> Y safe$`},
 		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"),
 			`^problem fencing cnode1 and cnode2 cannot be fenced by method 1: ` +
 				`SMAPI returned 120/0 \(BAD_USER_PW\) GUEST1 -> correct the password`},

@@ -14,7 +14,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/applets/feature/pacemaker"
 	"github.com/haobox/haobox/applets/fenced/ondemand"
 	"github.com/haobox/haobox/applets/rgmanager/agents/storage"
 	"github.com/haobox/haobox/conf/config"
@@ -56,9 +55,9 @@ func WriteDLMConf(_ context.Context, env platform.Env, conf *config.Config) erro
 	agent := FenceDomain() // the path of the fence agent through which dlm_controld asks fenced
 	return rewrite(env, DLMConf, func(old string) (string, error) {
 		// The file is the administrator's if it lacks our header, and has a line that is not a comment.
-		handWritten := !strings.HasPrefix(old, pacemaker.DLMHeader) &&
+		handWritten := !strings.HasPrefix(old, DLMHeader) &&
 			regexp.MustCompile(`(?m)^\s*[^#\s]`).MatchString(old)
-		usesFenced := pacemaker.DLMUsesFenced(old)
+		usesFenced := DLMUsesFenced(old)
 		switch {
 		case handWritten && usesFenced:
 			return old, nil
@@ -69,7 +68,7 @@ func WriteDLMConf(_ context.Context, env platform.Env, conf *config.Config) erro
 			return "", errors.New("dlm_controld is already running, and does not use fenced: " +
 				"run 'systemctl stop dlm', then try again")
 		}
-		return pacemaker.DLMWithFenced(conf, agent), nil
+		return DLMWithFenced(conf, agent), nil
 	})
 }
 

@@ -26,7 +26,7 @@ func TestRun_HandsItsLineToRGManager(t *testing.T) {
 		cmdtest.Eventually(t, func() error {
 			try++
 			text = fmt.Sprintf("gone %v %d", hangs, try)
-			env := envOf(t, n)
+			env := n.Env(t)
 			if err := RunClulog(t.Context(), env.Env,
 				[]string{"clulog", "-m", "ip", "-s", "alert", text}); err != nil {
 				t.Fatal(err)

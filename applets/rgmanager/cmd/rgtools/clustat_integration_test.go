@@ -4,7 +4,6 @@ package rgtools
 
 import (
 	"fmt"
-	"maps"
 	"os"
 	"regexp"
 	"strings"
@@ -18,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/host"
-	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // toolVariable makes the test binary be clustat.
@@ -86,14 +84,6 @@ func picture(t *testing.T) ([]*cmdtest.Node, []*cmdtest.Daemon) {
 	return nodes, daemons
 }
 
-// envOf is for running a command of a node in the test's process.
-func envOf(t *testing.T, n *cmdtest.Node) *platformtest.Env {
-	env := platformtest.NewEnv(t)
-	env.Root, env.FS = n.Root, host.NewFS(n.Root)
-	maps.Copy(env.Vars, n.Vars)
-	return env
-}
-
 // varying matches what differs from run to run: the times of transitions, and the number of the ring.
 var varying = regexp.MustCompile(`(Last Transition : |transition(?:_str)?="|"(?:transition|since|last|retry_at)": ` +
 	`"|generation="|"(?:generation|start_seconds|stop_seconds)": )[^",\n]+`)
@@ -138,7 +128,7 @@ func TestOutputs(t *testing.T) {
 		{busy, ", rgmanager is busy and there is no corosync", ""},
 		{nothing, ", nothing runs", ""}, {nothing, ", nothing runs", "-Q"}, {nothing, ", nothing runs", "-s web"},
 	} {
-		env := envOf(t, tc.node)
+		env := tc.node.Env(t)
 		limit := cmdtest.Patience
 		if tc.node == hangs {
 			limit = 2 * time.Second // also for finding that there is no corosync

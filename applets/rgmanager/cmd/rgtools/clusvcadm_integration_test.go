@@ -37,7 +37,7 @@ type request struct {
 
 func (tc request) check(t *testing.T, n *cmdtest.Node) {
 	t.Helper()
-	env := envOf(t, n)
+	env := n.Env(t)
 	err := RunClusvcadm(t.Context(), env.Env, append([]string{"clusvcadm"}, strings.Fields(tc.args)...))
 	exit := exit.Status(err, env.Stderr)
 	if exit != tc.exit || env.Stdout.String() != tc.out || env.Stderr.String() != tc.err {

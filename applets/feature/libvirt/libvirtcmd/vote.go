@@ -1,4 +1,4 @@
-package haobox
+package libvirtcmd
 
 import (
 	"fmt"
@@ -6,17 +6,16 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/feature/libvirt"
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/exit"
+	"github.com/haobox/haobox/platform"
 )
-
-// quorumCommands are "haobox vote" and "haobox quorum disk".
-type quorumCommands struct{ terminal }
 
 // vote is "haobox vote": it passes on what a hypervisor or a monitor knows about nodes. Such a report to
 // fenced is called a vote, but has nothing to do with the votes of quorum.
-func (qc quorumCommands) vote() *cli.Command {
+func vote(s haobox.Session) *cli.Command {
 	return &cli.Command{
 		Name:      "vote",
 		Usage:     "tell fenced that a node is down before corosync notices",
@@ -27,11 +26,12 @@ func (qc quorumCommands) vote() *cli.Command {
 		Flags: []cli.Flag{&cli.BoolFlag{
 			Name: "virsh", Usage: "read the output of \"virsh event\" from standard input",
 		}},
-		Action: qc.castVote,
+		Hidden: true,
+		Action: func(c *cli.Context) error { return castVote(c, s.Env) },
 	}
 }
 
-func (qc quorumCommands) castVote(c *cli.Context) error {
+func castVote(c *cli.Context, env platform.Env) error {
 	q := api.VoteRequest{Verb: api.VoteVerb(c.Args().Get(0)), Name: c.Args().Get(1), Voter: "haobox vote"}
 	// The reports come either from virsh or from the arguments, which are a verb and perhaps a node.
 	oneSource := c.Bool("virsh") != c.Args().Present()
@@ -41,8 +41,8 @@ func (qc quorumCommands) castVote(c *cli.Context) error {
 	}
 	if c.Bool("virsh") {
 		// Follow goes on after a report that fenced has not taken, so that it outlives a restart of fenced.
-		undelivered := func(err error) { fmt.Fprintf(qc.env.Stderr, "haobox vote: tell fenced: %v\n", err) }
-		if err := libvirt.Follow(c.Context, qc.env, undelivered); err != nil {
+		undelivered := func(err error) { fmt.Fprintf(env.Stderr, "haobox vote: tell fenced: %v\n", err) }
+		if err := libvirt.Follow(c.Context, env, undelivered); err != nil {
 			return cmdline.Fail("haobox vote: %v", err)
 		}
 		return nil
@@ -50,7 +50,7 @@ func (qc quorumCommands) castVote(c *cli.Context) error {
 	if err := q.Check(); err != nil {
 		return exit.Errorf(cmdline.ExitUsage, "haobox vote: %v", err)
 	}
-	if err := qc.daemons().Vote(c.Context, q); err != nil {
+	if err := api.NewClient(env.FS).Vote(c.Context, q); err != nil {
 		return cmdline.Fail("haobox vote: tell fenced: %v", err)
 	}
 	return nil

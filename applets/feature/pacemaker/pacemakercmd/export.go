@@ -1,4 +1,4 @@
-package haobox
+package pacemakercmd
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/applets/feature/pacemaker"
 	"github.com/haobox/haobox/applets/fenced/fenceexec"
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/localnode"
@@ -16,7 +17,7 @@ import (
 )
 
 // export is "haobox config export". It prints a cluster.conf in the format of Pacemaker or of dlm_controld.
-func (fc fileCommands) export() *cli.Command {
+func export(s haobox.Session) *cli.Command {
 	return &cli.Command{
 		Name:      "export",
 		Usage:     "convert a cluster.conf for Pacemaker, or its fencing for dlm_controld",
@@ -35,7 +36,7 @@ func (fc fileCommands) export() *cli.Command {
 					"haobox config export: unexpected argument '%s'; see 'haobox config export --help'",
 					c.Args().Get(1))
 			}
-			conf, err := config.Load(fc.env.FS, cmp.Or(c.Args().First(), config.File(fc.env.Getenv)))
+			conf, err := config.Load(s.Env.FS, cmp.Or(c.Args().First(), config.File(s.Env.Getenv)))
 			if err != nil {
 				return cmdline.Fail("haobox config export: %v", err)
 			}
@@ -44,9 +45,9 @@ func (fc fileCommands) export() *cli.Command {
 				OnlyFencing: c.Bool("only-fencing"),
 				// These two read the metadata of the agents that are installed here. A switch is an option that a
 				// fence agent must not get with a false value.
-				OCF: localnode.OCF(c.Context, fc.env),
+				OCF: localnode.OCF(c.Context, s.Env),
 				Switches: func(agent string) config.FenceSwitches {
-					return fenceexec.Switches(c.Context, fc.env, agent, fenceexec.MetadataLimit)
+					return fenceexec.Switches(c.Context, s.Env, agent, fenceexec.MetadataLimit)
 				},
 			})
 			switch {
@@ -55,7 +56,7 @@ func (fc fileCommands) export() *cli.Command {
 			case err != nil:
 				return cmdline.Fail("haobox config export: %v", err)
 			}
-			return cmdline.Print(fc.env.Stdout, text)
+			return cmdline.Print(s.Env.Stdout, text)
 		},
 	}
 }

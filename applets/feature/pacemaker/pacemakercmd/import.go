@@ -1,4 +1,4 @@
-package haobox
+package pacemakercmd
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/feature/pacemaker/compare"
 	"github.com/haobox/haobox/applets/feature/pacemaker/convert"
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
@@ -20,10 +21,10 @@ import (
 )
 
 // importCommand is "haobox config import", which converts the configuration of Pacemaker and may adopt its services.
-type importCommand struct{ terminal }
+type importCommand struct{ haobox.Session }
 
 // importCIB converts the configuration of a Pacemaker cluster.
-func (ic importCommand) importCIB() *cli.Command {
+func importCIB(s haobox.Session) *cli.Command {
 	return &cli.Command{
 		Name:      "import",
 		Usage:     "convert the CIB of a Pacemaker cluster to a cluster.conf",
@@ -37,9 +38,9 @@ func (ic importCommand) importCIB() *cli.Command {
 			&cli.BoolFlag{Name: "adopt", Usage: "take over the running cluster; run it on all nodes at the same time"},
 			&cli.BoolFlag{Name: "undo",
 				Usage: "hand the cluster back to Pacemaker while still in maintenance mode; run it on all nodes"},
-			jsonFlag(),
+			haobox.JSONFlag(),
 		},
-		Action: ic.runImport,
+		Action: importCommand{s}.runImport,
 	}
 }
 
@@ -70,7 +71,7 @@ func (ic importCommand) runImport(c *cli.Context) error {
 	}
 	out := imported{Conf: string(result.Conf), Rows: result.Rows}
 	if c.Bool("check") {
-		out.Check, err = compare.Check(c.Context, ic.env, source, result)
+		out.Check, err = compare.Check(c.Context, ic.Env, source, result)
 		if err != nil {
 			return cmdline.Fail("haobox config import --check: %v", err)
 		}
@@ -80,10 +81,10 @@ func (ic importCommand) runImport(c *cli.Context) error {
 		return err
 	}
 	if err := source.Unsettled(); err != nil {
-		fmt.Fprintf(ic.env.Stderr, "haobox config import: this cluster cannot be adopted yet: %v\n", err)
+		fmt.Fprintf(ic.Env.Stderr, "haobox config import: this cluster cannot be adopted yet: %v\n", err)
 	}
 	if len(result.Missing) > 0 {
-		fmt.Fprintf(ic.env.Stderr, "haobox config import: these agents are not installed here, so their parameters "+
+		fmt.Fprintf(ic.Env.Stderr, "haobox config import: these agents are not installed here, so their parameters "+
 			"were not checked: %s\n", strings.Join(result.Missing, ", "))
 	}
 	switch {
@@ -101,23 +102,23 @@ func (ic importCommand) runImport(c *cli.Context) error {
 // error lists what was converted as it is, what differs, and what was refused.
 func (ic importCommand) printImport(c *cli.Context, out imported, result *convert.Result) error {
 	if name := c.String("output"); name != "" {
-		if _, err := ic.env.FS.Lstat(name); err == nil {
+		if _, err := ic.Env.FS.Lstat(name); err == nil {
 			return cmdline.Fail("haobox config import: %s already exists: remove it, or choose another name", name)
 		}
-		err := ic.env.FS.WriteFile(name, result.Conf, 0o600)
+		err := ic.Env.FS.WriteFile(name, result.Conf, 0o600)
 		if err != nil {
 			return cmdline.Fail("haobox config import: cannot write the cluster.conf: %v", err)
 		}
 	}
 	if c.Bool("json") {
-		return cmdline.PrintJSON(ic.env.Stdout, out)
+		return cmdline.PrintJSON(ic.Env.Stdout, out)
 	}
-	fmt.Fprint(ic.env.Stderr, result.Text())
+	fmt.Fprint(ic.Env.Stderr, result.Text())
 	switch {
 	case out.Check != nil:
-		return cmdline.Print(ic.env.Stdout, out.Check.Text())
+		return cmdline.Print(ic.Env.Stdout, out.Check.Text())
 	case c.String("output") == "":
-		return cmdline.Print(ic.env.Stdout, out.Conf)
+		return cmdline.Print(ic.Env.Stdout, out.Conf)
 	}
 	return nil
 }
@@ -129,9 +130,9 @@ func (ic importCommand) readCIB(name string) (*cib.CIB, error) {
 	if name == "" || name == "-" {
 		name = "standard input"
 		// One byte more than the limit lets the parser see that the input is too large.
-		text, err = io.ReadAll(io.LimitReader(ic.env.Stdin, xmldoc.MaxSize+1))
+		text, err = io.ReadAll(io.LimitReader(ic.Env.Stdin, xmldoc.MaxSize+1))
 	} else {
-		text, err = config.Read(ic.env.FS, name)
+		text, err = config.Read(ic.Env.FS, name)
 	}
 	if err != nil {
 		return nil, fmt.Errorf(`cannot read the CIB: %w; save one with "cibadmin -Q >FILE"`, err)
@@ -143,13 +144,13 @@ func (ic importCommand) readCIB(name string) (*cib.CIB, error) {
 func (ic importCommand) convert(
 	ctx context.Context, source *cib.CIB, corosync string, native bool,
 ) (*convert.Result, error) {
-	options := convert.Options{Native: native, OCF: localnode.OCF(ctx, ic.env)}
+	options := convert.Options{Native: native, OCF: localnode.OCF(ctx, ic.Env)}
 	options.Script = func(a resource.OCFAgent) []byte {
-		text, _ := ic.env.FS.ReadFile(a.File()) // Result.Missing names an agent that is not there.
+		text, _ := ic.Env.FS.ReadFile(a.File()) // Result.Missing names an agent that is not there.
 		return text
 	}
 	if corosync != "" {
-		text, err := config.Read(ic.env.FS, corosync)
+		text, err := config.Read(ic.Env.FS, corosync)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read corosync.conf: %w", err)
 		}

@@ -1,8 +1,6 @@
 //go:build linux
 
-// Package haoboxsnmp is haobox-snmp(8): the cluster's status and alerts for snmpd.
-// applets/feature/monitoring/snmp does the work.
-package haoboxsnmp
+package monitoring
 
 import (
 	"context"
@@ -12,24 +10,24 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/feature"
 	"github.com/haobox/haobox/applets/feature/monitoring/snmp"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/platform"
 )
 
-// Applet is the entry of haobox-snmp in the table of applets.
-var Applet = applet.Applet{
-	Name: "haobox-snmp", Section: 8, Class: applet.Daemon,
-	Summary: summary,
-	Run:     run,
-}
+// Feature gives the cluster's status and alerts to snmpd.
+var Feature = feature.Feature{Applets: []applet.Entry{{
+	Applet: &applet.Applet{Name: "haobox-snmp", Section: 8, Class: applet.Daemon, Summary: summary, Run: run},
+	Group:  applet.Daemons, Aliases: []string{trapName}, Links: []string{"sbin/haobox-snmp", "sbin/" + trapName},
+}}}
 
 const summary = "provide the cluster's status and alerts to snmpd"
 
-// TrapName is a second name of the applet. Called by that name, it sends one alert as a trap, and exits. An option
+// trapName is a second name of the applet. Called by that name, it sends one alert as a trap, and exits. An option
 // could not select that, because the program of an alert gets no arguments.
-const TrapName = "haobox-snmptrap"
+const trapName = "haobox-snmptrap"
 
 // maxAlert bounds the input of haobox-snmptrap, in bytes. Our choice.
 const maxAlert = 1 << 20
@@ -43,7 +41,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 				Destination: &socket},
 		},
 		Action: cmdline.RefuseOperands(func(*cli.Context) error {
-			if args[0] == TrapName {
+			if args[0] == trapName {
 				return trap(ctx, env, socket)
 			}
 			snmp.Serve(ctx, env, socket)
@@ -56,10 +54,10 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 func trap(ctx context.Context, env platform.Env, socket string) error {
 	var n alert.Notification
 	if err := json.NewDecoder(io.LimitReader(env.Stdin, maxAlert)).Decode(&n); err != nil {
-		return cmdline.Fail(`%s: read an alert from standard input: %v; "haobox alert test" sends one`, TrapName, err)
+		return cmdline.Fail(`%s: read an alert from standard input: %v; "haobox alert test" sends one`, trapName, err)
 	}
 	if err := snmp.Trap(ctx, env, socket, n); err != nil {
-		return cmdline.Fail("%s: %v", TrapName, err)
+		return cmdline.Fail("%s: %v", trapName, err)
 	}
 	return nil
 }

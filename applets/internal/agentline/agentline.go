@@ -1,7 +1,6 @@
-// This file is the command line of fence_zvm and fence_zvmip. Their table of options also
-// gives the keys of standard input, the metadata and the help, so the flags are made from it.
-
-package fencetools
+// Package agentline is the command line of our fence agents. An agent's table of options also gives the keys of
+// standard input, the metadata and the help, so the flags are made from it.
+package agentline
 
 import (
 	"context"
@@ -9,40 +8,41 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	zvm "github.com/haobox/haobox/applets/fence_zvm"
+	"github.com/haobox/haobox/applets/applet"
 	"github.com/haobox/haobox/applets/internal/cmdline"
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/argv"
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// RunZVM runs a fence agent for z/VM. kind is zvm.IUCV or zvm.IP. Without arguments, the
-// agent reads its options from standard input.
-func RunZVM(ctx context.Context, env platform.Env, kind string, args []string) error {
-	a := zvm.Agent{Name: kind, CalledAs: args[0], Version: version.String(), Dial: zvm.Dial}
-	connectToCluster(&a)
-	return runAgent(ctx, env, zvm.Options(kind), args, a.Run)
+// WithTwoNames is the row of a fence agent whose usual name may be taken by the distribution's agent. It gets a second
+// name that only haobox uses.
+func WithTwoNames(a *applet.Applet) applet.Entry {
+	own := config.OwnAgentName(a.Name)
+	return applet.Entry{
+		Applet: a, Group: applet.FenceAgents, Aliases: []string{own}, Links: []string{"sbin/" + own, "sbin/" + a.Name},
+	}
 }
 
-// runAgent runs a fence agent, which returns its exit status. args[0] is the name of the program. Without further
+// Run runs a fence agent, which returns its exit status. args[0] is the name of the program. Without further
 // arguments, the agent gets a nil command line, which tells it to read its options from standard input.
-func runAgent(
+func Run(
 	ctx context.Context, env platform.Env, options []agentproto.Option, args []string,
 	agent func(context.Context, platform.Env, *agentproto.CommandLine) int,
 ) error {
 	run := func(line *agentproto.CommandLine) error { return exit.With(agent(ctx, env, line)) }
 	if len(args) == 1 {
-		announceInput(env, args[0])
+		AnnounceInput(env, args[0])
 		return run(nil)
 	}
 	return parseAgentLine(ctx, env, options, args, run)
 }
 
-// announceInput tells a person at a terminal why an agent without arguments is waiting.
-func announceInput(env platform.Env, name string) {
+// AnnounceInput tells a person at a terminal why an agent without arguments is waiting.
+func AnnounceInput(env platform.Env, name string) {
 	if proc.IsTerminal(env.Stdin) {
 		fmt.Fprintf(env.Stderr, "%s: reading NAME=VALUE lines until Ctrl-D; see '%[1]s --help'\n", name)
 	}

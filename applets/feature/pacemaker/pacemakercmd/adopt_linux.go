@@ -1,4 +1,4 @@
-package haobox
+package pacemakercmd
 
 import (
 	"errors"
@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/applets/feature/pacemaker/adopt"
 	"github.com/haobox/haobox/applets/feature/pacemaker/compare"
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/haobox/setup"
 	"github.com/haobox/haobox/applets/internal/assemble"
 	"github.com/haobox/haobox/applets/internal/cmdline"
@@ -22,14 +23,15 @@ func (ic importCommand) runAdoption(c *cli.Context) error {
 	hasConversionOptions := c.IsSet("corosync") || c.IsSet("output") || c.Bool("check")
 	switch {
 	case c.Bool("adopt") && c.Bool("undo"):
-		return usage(c, "use either --adopt or --undo")
+		return haobox.Usage(c, "use either --adopt or --undo")
 	case c.Bool("native"):
-		return usage(c, "--native cannot be used here: resources must be adopted with the agents that started them")
+		return haobox.Usage(c,
+			"--native cannot be used here: resources must be adopted with the agents that started them")
 	case c.NArg() > 0 || hasConversionOptions:
-		return usage(c,
+		return haobox.Usage(c,
 			"--adopt and --undo work on the running cluster; they take no file, and no option except --json")
-	case localnode.CheckRoot(ic.env) != nil:
-		return failed(c, localnode.ErrNotRoot)
+	case localnode.CheckRoot(ic.Env) != nil:
+		return haobox.Failed(c, localnode.ErrNotRoot)
 	case c.Bool("undo"):
 		return ic.undoAdoption(c)
 	}
@@ -47,17 +49,17 @@ func (ic importCommand) importer(c *cli.Context) adopt.Importer {
 			return adopt.Plan{}, err
 		}
 		if review {
-			fmt.Fprint(ic.env.Stderr, result.Text())
+			fmt.Fprint(ic.Env.Stderr, result.Text())
 		}
 		if result.Refused() {
 			return adopt.Plan{}, errors.New("the cluster.conf would be incomplete: fix the refused items")
 		}
 		if review {
-			report, err := compare.Check(c.Context, ic.env, source, result)
+			report, err := compare.Check(c.Context, ic.Env, source, result)
 			if err != nil {
 				return adopt.Plan{}, fmt.Errorf("check the import: %w", err)
 			}
-			fmt.Fprint(ic.env.Stderr, report.Text())
+			fmt.Fprint(ic.Env.Stderr, report.Text())
 		}
 		return adopt.Plan{Conf: result.Conf, Frozen: result.Frozen, Standby: result.Standby}, nil
 	}
@@ -65,7 +67,7 @@ func (ic importCommand) importer(c *cli.Context) adopt.Importer {
 
 // adopt is "haobox config import --adopt".
 func (ic importCommand) adopt(c *cli.Context) error {
-	m := setup.Machine{Node: assemble.ConfigApply(ic.env), Progress: ic.progress}
+	m := setup.Machine{Node: assemble.ConfigApply(ic.Env), Progress: ic.Progress}
 	plan, err := adopt.Take(c.Context, m, ic.importer(c))
 	if err != nil {
 		return cmdline.Fail("haobox config import --adopt: %v", err)
@@ -74,9 +76,9 @@ func (ic importCommand) adopt(c *cli.Context) error {
 		`"haobox config import --undo" returns the cluster to Pacemaker.`
 	// plan is what the end of maintenance mode would do, and After has the services that it would change.
 	if len(plan.After) == 0 {
-		return ic.result(c, plan, plan.Text()+"Adopted. "+next+"\n")
+		return ic.Result(c, plan, plan.Text()+"Adopted. "+next+"\n")
 	}
-	err = ic.result(c, plan, plan.Text()+next+"\n")
+	err = ic.Result(c, plan, plan.Text()+next+"\n")
 	if err != nil {
 		return err
 	}
@@ -86,10 +88,10 @@ func (ic importCommand) adopt(c *cli.Context) error {
 
 // undoAdoption is "haobox config import --undo".
 func (ic importCommand) undoAdoption(c *cli.Context) error {
-	err := adopt.Undo(c.Context, setup.Machine{Node: assemble.ConfigApply(ic.env), Progress: ic.progress})
+	err := adopt.Undo(c.Context, setup.Machine{Node: assemble.ConfigApply(ic.Env), Progress: ic.Progress})
 	if err != nil {
 		return cmdline.Fail("haobox config import --undo: %v", err)
 	}
-	return ic.result(c, map[string]bool{"undone": true},
+	return ic.Result(c, map[string]bool{"undone": true},
 		"Pacemaker manages the cluster, and no adoption is in progress.\n")
 }

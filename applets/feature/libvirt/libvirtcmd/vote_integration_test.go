@@ -1,14 +1,20 @@
 //go:build linux && (integration || system)
 
-package haobox
+package libvirtcmd
 
 import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/cmdtest"
 )
+
+const fourNodes = `<cluster name="c" config_version="1"><fence_daemon clean_start="1"/><clusternodes>
+<clusternode name="n1" nodeid="1"/><clusternode name="n2" nodeid="2"/>
+<clusternode name="n3" nodeid="3"/><clusternode name="n4" nodeid="4"/>
+</clusternodes></cluster>`
 
 // fenceDomain starts fenced on four nodes, and returns the first one when it takes reports.
 func fenceDomain(t *testing.T) *cmdtest.Node {
@@ -25,7 +31,7 @@ func fenceDomain(t *testing.T) *cmdtest.Node {
 func TestVote(t *testing.T) {
 	n := fenceDomain(t)
 	watched := func(t *testing.T) bool {
-		nodes, err := api.NewClient(envOf(t, n).FS).FenceNodes(t.Context())
+		nodes, err := api.NewClient(n.Env(t).FS).FenceNodes(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -52,8 +58,8 @@ func TestVote(t *testing.T) {
 			n = fenceDomain(t)
 		}
 		t.Run(tc.args, func(t *testing.T) {
-			env := envOf(t, n)
-			err := Run(t.Context(), env.WithStdin(virshEvents), nil,
+			env := n.Env(t)
+			err := haobox.Program{Commands: Feature.Commands}.Run(t.Context(), env.WithStdin(virshEvents),
 				append([]string{"haobox", "vote"}, strings.Fields(tc.args)...))
 			if (err == nil) != (tc.fault == "") || err != nil && !strings.Contains(err.Error(), tc.fault) ||
 				env.Stderr.String() != "" {

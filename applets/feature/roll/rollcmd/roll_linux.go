@@ -1,7 +1,7 @@
 // This file has "haobox roll", a rolling update: it takes one node at a time out of service, runs a command there,
 // and may reboot it. The update goes on without this command, which only starts it and follows its progress.
 
-package haobox
+package rollcmd
 
 import (
 	"cmp"
@@ -15,22 +15,27 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/haobox/haobox/applets/feature"
 	"github.com/haobox/haobox/applets/feature/roll"
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
+// Feature updates or reboots one node at a time.
+var Feature = feature.Feature{
+	Commands:   []haobox.Command{{After: "security", New: command}},
+	Operations: roll.Operations,
+}
+
 // rollCommand is "haobox roll".
 type rollCommand struct {
-	connection
-	// args is the command line as it was typed.
-	args []string
-	// c is set when the command runs.
+	haobox.Session
 	c *cli.Context
 }
 
-func (x rollCommand) command() *cli.Command {
+func command(s haobox.Session) *cli.Command {
 	return &cli.Command{
 		Name: "roll", ArgsUsage: "[-- COMMAND...]",
 		Usage: "update or reboot one node at a time, while the services keep running",
@@ -54,17 +59,16 @@ func (x rollCommand) command() *cli.Command {
 			},
 			&cli.StringFlag{Name: "url",
 				Usage: "also measure outages with requests to this `URL`: http://, https://, tcp:// or ping://"},
-			dryRunFlag(),
+			haobox.DryRunFlag(),
 			&cli.BoolFlag{Name: "wait", Usage: "follow the latest rolling update until it ends, and show its result"},
 			&cli.BoolFlag{Name: "resume", Usage: "resume a rolling update that has stopped"},
 			&cli.BoolFlag{Name: "abort", Usage: "abort a rolling update, and take its current node off standby"},
 			// --run is for the systemd unit in which a rolling update runs COMMAND on a node.
 			&cli.BoolFlag{Name: "run", Hidden: true},
-			yesFlag(), jsonFlag(),
+			haobox.YesFlag(), haobox.JSONFlag(),
 		},
 		Action: func(c *cli.Context) error {
-			x.c = c
-			return failed(c, x.run())
+			return haobox.Failed(c, rollCommand{s, c}.run())
 		},
 	}
 }
@@ -76,42 +80,42 @@ func (x rollCommand) run() error {
 	case err != nil:
 		return err
 	case c.Bool("run"):
-		return roll.RunCommand(c.Context, x.env)
+		return roll.RunCommand(c.Context, x.Env)
 	case c.Bool("wait"):
-		r, err := roll.Last(c.Context, x.env)
+		r, err := roll.Last(c.Context, x.Env)
 		if err != nil {
 			return err
 		}
 		r.Log = nil // Await then prints the log from its first line.
-		return x.finish(roll.Await(c.Context, x.env, r, x.progress))
+		return x.finish(roll.Await(c.Context, x.Env, r, x.Progress))
 	case c.Bool("abort"):
-		r, err := call(c, x.connection, roll.Abort, rpc.None{})
+		r, err := haobox.Call(c, x.Session, roll.Abort, rpc.None{})
 		if err != nil {
 			return err
 		}
-		return x.result(c, r, rollText(r)+"\nThe rolling update was aborted.\n")
+		return x.Result(c, r, rollText(r)+"\nThe rolling update was aborted.\n")
 	case c.Bool("dry-run"):
-		plan, err := call(c, x.connection, roll.Preview, x.request())
+		plan, err := haobox.Call(c, x.Session, roll.Preview, x.request())
 		if err != nil {
 			return err
 		}
-		return x.result(c, plan, plan.String()+"\n")
+		return x.Result(c, plan, plan.String()+"\n")
 	}
 	// The working directory may be on a disk that has to move, and this process would keep it busy. If the call fails,
 	// the update can still work, and it stops by itself at a service that does not move.
 	_ = os.Chdir("/")
-	// attend runs start so that Ctrl-C asks the update to stop, while any other signal only ends this command.
-	return x.finish(attend(c, x.connection, x.start))
+	// Attend runs start so that Ctrl-C asks the update to stop, while any other signal only ends this command.
+	return x.finish(haobox.Attend(c, x.Session, x.start))
 }
 
 // checkUsage refuses options that contradict each other. It insists on "--", because otherwise the -y of
 // "apt-get -y upgrade" would be our --yes.
 func (x rollCommand) checkUsage() error {
 	c := x.c
-	dashes := slices.Index(x.args, "--")
-	allAfterDashes := dashes >= 0 && len(x.args)-dashes-1 == c.NArg()
+	dashes := slices.Index(x.Args, "--")
+	allAfterDashes := dashes >= 0 && len(x.Args)-dashes-1 == c.NArg()
 	if c.NArg() > 0 && !allAfterDashes {
-		return usage(c, "put -- in front of the command: haobox roll --reboot -- apt-get -y upgrade")
+		return haobox.Usage(c, "put -- in front of the command: haobox roll --reboot -- apt-get -y upgrade")
 	}
 	allowed := map[string][]string{
 		"wait": {"json"}, "abort": {"json", "yes", "y"},
@@ -123,11 +127,11 @@ func (x rollCommand) checkUsage() error {
 		}
 		for _, name := range c.LocalFlagNames() {
 			if name != mode && !slices.Contains(allowed[mode], name) {
-				return usage(c, "--%s cannot be combined with --%s", name, mode)
+				return haobox.Usage(c, "--%s cannot be combined with --%s", name, mode)
 			}
 		}
 		if c.NArg() > 0 {
-			return usage(c,
+			return haobox.Usage(c,
 				"--%s takes no command; to change the command, abort the rolling update and start a new one", mode)
 		}
 	}
@@ -159,10 +163,10 @@ func (x rollCommand) start(ctx context.Context, to rpc.Endpoint, dialog rpc.Dial
 	r, err := roll.Start.Run(ctx, to, x.request(), dialog)
 	// The record belongs to this command only if it has the ID of this call. If none does, r and err are the result.
 	// That includes a record that cannot be found or read: stored then has no such ID.
-	stored, _, _ := roll.Kind.Last(x.env)
+	stored, _, _ := roll.Kind.Last(x.Env)
 	noFinalResult := r.ID == "" || r.State == api.OperationRunning
 	if stored.Call == dialog.Call && noFinalResult {
-		return roll.Await(ctx, x.env, stored, x.progress)
+		return roll.Await(ctx, x.Env, stored, x.Progress)
 	}
 	return r, err
 }
@@ -179,7 +183,7 @@ func (x rollCommand) finish(r roll.Result, outcome error) error {
 	if r.State == api.OperationDone {
 		text += "\nThe rolling update is complete.\n"
 	}
-	if err := x.result(x.c, r, text); err != nil {
+	if err := x.Result(x.c, r, text); err != nil {
 		return err
 	}
 	return outcome

@@ -1,4 +1,4 @@
-package fencetools
+package fencezvm
 
 import (
 	"context"

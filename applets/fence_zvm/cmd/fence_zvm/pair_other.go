@@ -1,6 +1,6 @@
 //go:build !linux
 
-package fencetools
+package fencezvm
 
 import zvm "github.com/haobox/haobox/applets/fence_zvm"
 

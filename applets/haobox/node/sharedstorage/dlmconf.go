@@ -1,7 +1,7 @@
 // This file generates the configuration of dlm_controld, the daemon of the distributed lock manager. That would
 // normally fence failed nodes by itself. With the agent fence_domain, it only waits until fenced has done so.
 
-package pacemaker
+package sharedstorage
 
 import (
 	"cmp"

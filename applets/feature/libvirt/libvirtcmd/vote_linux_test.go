@@ -1,4 +1,4 @@
-package haobox
+package libvirtcmd
 
 import (
 	"strings"

@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package haobox_test
+package pacemakercmd_test
 
 import (
 	"encoding/xml"

@@ -1,4 +1,4 @@
-package fencetools
+package agentline
 
 import (
 	"errors"

@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package haobox
+package libvirtcmd
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -64,11 +65,12 @@ func TestVote_Libvirt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	env := envOf(t, n).WithStdin("")
+	env := n.Env(t).WithStdin("")
 	var printed platformtest.Buffer
 	env.Stdin = io.TeeReader(events, &printed)
 	ended := make(chan error, 1)
-	go func() { ended <- Run(ctx, env, nil, []string{"haobox", "vote", "--virsh"}) }()
+	program := haobox.Program{Commands: Feature.Commands}
+	go func() { ended <- program.Run(ctx, env, []string{"haobox", "vote", "--virsh"}) }()
 
 	// fenced logs only the first report about a node, until that has proved to be alive.
 	for !strings.Contains(strings.Join(virshVotes(printed.String()), ", "), "failed n2, off n2") ||

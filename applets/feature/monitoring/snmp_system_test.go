@@ -1,6 +1,6 @@
 //go:build linux && system
 
-package haoboxsnmp
+package monitoring
 
 import (
 	_ "embed"
@@ -81,7 +81,7 @@ func TestSNMP(t *testing.T) {
 	testskip.IfForeign(t, "net-snmp of this machine")
 	n := cmdtest.Nodes(t, conf, "n1")[0]
 	socket, agent, receiver := n.Root+"/master", freePort(t), freePort(t)
-	trapper := n.Root + "/" + TrapName
+	trapper := n.Root + "/" + trapName
 	if err := os.Symlink(n.Command("haobox").Path, trapper); err != nil {
 		t.Fatal(err)
 	}
@@ -90,7 +90,7 @@ func TestSNMP(t *testing.T) {
 	n.Write("/snmpd.conf", "master agentx\nagentXSocket "+socket+"\nrwcommunity public 127.0.0.1\n"+
 		"trap2sink "+receiver+" public\n")
 	n.Write("/snmptrapd.conf", "authCommunity log public\n")
-	mib, err := filepath.Abs("../../../../../packaging/HAOBOX-MIB.txt")
+	mib, err := filepath.Abs("../../../packaging/HAOBOX-MIB.txt")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -174,7 +174,7 @@ func TestSNMP_Units(t *testing.T) {
 	t.Parallel()
 	corotest.Need(t)
 	systemdtest.Need(t)
-	unit, err := os.ReadFile("../../../../../packaging/haobox-snmp.service")
+	unit, err := os.ReadFile("../../../packaging/haobox-snmp.service")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -182,7 +182,7 @@ func TestSNMP_Units(t *testing.T) {
 	m := systemdtest.Start(t, systemdtest.Options{
 		Files: map[string]string{
 			"/etc/hosts":                              "127.0.0.1 localhost\n10.77.0.1 n1\n",
-			"/etc/cluster/cluster.conf":               strings.Replace(conf, "PROGRAM", "/usr/sbin/"+TrapName, 1),
+			"/etc/cluster/cluster.conf":               strings.Replace(conf, "PROGRAM", "/usr/sbin/"+trapName, 1),
 			"/etc/systemd/system/haobox-snmp.service": string(unit),
 			"/etc/snmp/snmptrapd.conf":                "authCommunity log public\n",
 			"/etc/snmp/snmpd.conf.d/haobox.conf": "view systemonly included " + oldTree +

@@ -1,0 +1,22 @@
+// Package feature says what an optional feature may bring. Each feature is a folder here, and a row of the table in
+// applets/features.go. Nothing else imports it, so that it can be deleted.
+package feature
+
+import (
+	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
+	"github.com/haobox/haobox/applets/haobox"
+	"github.com/haobox/haobox/applets/haobox/nodeapi"
+)
+
+// Feature is a row of the table. Each field may be empty.
+type Feature struct {
+	// Applets are its programs, such as fence agents.
+	Applets []applet.Entry
+	// Commands are its subcommands of haobox.
+	Commands []haobox.Command
+	// Operations are its rows of the node API.
+	Operations nodeapi.Extension
+	// Drivers are its kinds of hypervisor. A driver brings its checks for doctor, and its form for luci.
+	Drivers []driver.Driver
+}

@@ -1,0 +1,2 @@
+// Package monitoring is haobox-snmp(8). Package snmp does the work.
+package monitoring
