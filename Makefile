@@ -28,6 +28,9 @@ BUILD = $(FAST_GC) go build $(BUILD_TAGS) -buildvcs=false -ldflags "$(LINK_FLAGS
 # $(call SIGN,FILES) signs if there is a KEY. Without files, it only checks the key.
 SIGN = $(if $(KEY),tools/sign '$(KEY)' $(1) >/dev/null)
 GATE := bin/tools/testgate
+# $(call STAGE,NAME) runs a command that prints the events of "go test -json", and keeps them for GATE, which lists the skips.
+STAGE = bin/tools/gotestsum --format pkgname --format-hide-empty-pkg --format-icons text --hide-summary skipped \
+	--jsonfile bin/test/$(1).json --ignore-non-json-output-lines --raw-command --
 # Packages that are tested at a time, with the race detector and without. Tests with real daemons wait most of their time.
 AT_A_TIME             ?= $(shell echo $$((2 * $$(getconf _NPROCESSORS_ONLN))))
 AT_A_TIME_HOST        ?= $(shell echo $$((4 + $$(getconf _NPROCESSORS_ONLN))))
@@ -198,6 +201,7 @@ setup: ## install the Debian packages of the system tests on this machine; no ot
 tools: ## bin/tools: the programs that run tests and benches
 	@mkdir -p bin/tools
 	@CGO_ENABLED=0 go build -C tools -o $(CURDIR)/bin/tools/ ./...
+	@CGO_ENABLED=0 go build -C tools/gotestsum -o $(CURDIR)/bin/tools/ tool
 
 mutate: ## break the code of safety and access, and see tests fail; MUTATE names files or packages
 	@go build -C tools -o $(CURDIR)/bin/tools/ ./mutate
@@ -237,14 +241,14 @@ test-system: tools ## as root: the tests with real daemons, on this machine's ke
 	@rm -rf bin/test
 	@tools/stages 'make test-tools' 'make test-host' \
 		'list=$$(tools/select-tests concurrent) && make test-race RACE_TAGS=integration PACKAGES="$$list"' \
-		'$(GATE) report -partial bin/test/*.json'
+		'$(GATE) -partial bin/test/*.json'
 
 # The second tier of CI. Here the race detector sees all tests, and the report checks that each test that
 # one kernel skips has passed on the other.
 nightly: export LAB_SLACK ?= 4
 nightly: tools ## as root: what .ci/run leaves out: emulated s390x, virtual machines, the browser, the API client, the packages, govulncheck
 	@rm -rf bin/test
-	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) report bin/test/*.json' 'make test-guest' \
+	@tools/stages 'make test-race' 'make test-kernel' '$(GATE) bin/test/*.json' 'make test-guest' \
 		'make test-browser' 'make test-api-client' 'make vmlab VMLAB="lvm-owner-freezes nfs-server-starts bond-loses-its-ports vlan-loses-its-parent"' \
 		'make vmlab VMLAB="memory-runs-out memory-runs-out-with-swap"' \
 		'make lab LAB=update-refused' 'make lab-recipes' 'make check CHECKS=nightly' tools/without-features \
@@ -264,11 +268,11 @@ test-long: tools ## as root: what takes too long for CI; run it before you finis
 	$(MAKE) test-gfs2
 
 test-tools: tools ## a stage of test-system: the tests of the programs in tools
-	$(GATE) run -stage tools -out bin/test/tools.json -- go -C tools test -json -count=1 -tags system ./...
+	$(call STAGE,tools) go -C tools test -json -count=1 -tags system ./...
 
 test-host: tools ## a stage of test-system: the system tests on this machine's kernel
 	@names=$$(tools/select-tests names system) && list=$$(tools/select-tests packages system) && \
-		$(GATE) run -stage host -out bin/test/host.json -- go test -json -count=1 -tags system -vet=off \
+		$(call STAGE,host) go test -json -count=1 -tags system -vet=off \
 		-p $(AT_A_TIME_HOST) -timeout $(TEST_TIMEOUT) -run "$$names" $$list
 
 # The race detector needs cgo; everything else is built without. By default it makes every
@@ -285,7 +289,7 @@ RACE_PACKAGES = $(filter-out $(SIMULATIONS),$(patsubst $(MODULE)/%,./%,$(patsubs
 test-race: tools ## a stage of test-system and nightly: all kinds of tests with the race detector
 	@mkdir -p bin/test && rm -f bin/test/race-report.*
 	@CGO_ENABLED=1 GORACE='atexit_sleep_ms=10 log_path=$(CURDIR)/bin/test/race-report' \
-		$(GATE) run -stage race -out bin/test/race.json -- \
+		$(call STAGE,race) \
 		go test -json -count=1 -race -tags=$(RACE_TAGS) -vet=off -gcflags=all=-dwarf=false \
 		-p $(AT_A_TIME) -timeout $(TEST_TIMEOUT) -skip '$(RACE_SKIP)' $(RACE_PACKAGES); \
 		status=$$?; if cat bin/test/race-report.* 2>/dev/null; then exit 1; fi; exit $$status
@@ -300,8 +304,9 @@ KERNEL_PACKAGES := busybox-static,lvm2,e2fsprogs,nfs-kernel-server,mount,iproute
 KERNEL_TESTS ?= ./ ./applets/internal/scripttest ./platform/... ./applets/qdiskd/cmd/mkqdisk ./applets/qdiskd/qdiskdhost \
 	./internal/cluster/codec $(addprefix ./applets/,rgmanager/agents/... rgmanager/catalog rgmanager/executor qdiskd/quorumdisk qdiskd/disksim fence_zvm/smapi)
 KERNEL_SKIP  ?= ^Test(Integration)?Scripts$$|^TestFS_
+# gotestsum would count each line on the standard error of vm as an error.
 test-kernel: tools ## a stage of nightly: tests as s390x on Debian's s390x kernel, under emulation
-	GOFLAGS='$(GOFLAGS) -tags=system' $(GATE) run -stage kernel -out bin/test/kernel.json -- \
+	GOFLAGS='$(GOFLAGS) -tags=system' $(call STAGE,kernel) sh -c 'exec "$$@" 2>&1' sh \
 		bin/tools/vm test -arch s390x -short -packages $(KERNEL_PACKAGES) -modules $(KERNEL_MODULES) \
 		-limit $(TEST_TIMEOUT_EMULATED) -skip '$(KERNEL_SKIP)' $(KERNEL_TESTS)
 

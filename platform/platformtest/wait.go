@@ -46,12 +46,8 @@ func Eventually(t testing.TB, what string, look func() error) {
 	}
 }
 
-// TimedOut ends a test because something did not come in time. If that is the test's
-// only fault, tools/testgate runs it once more in the system tests. "make test" never does.
+// TimedOut ends a test because something did not come in time.
 func TimedOut(t testing.TB, format string, args ...any) {
 	t.Helper()
-	if !t.Failed() {
-		t.Attr("failure", "timeout") // tools/testgate finds this in the output of the test.
-	}
 	t.Fatalf("timed out: %s", fmt.Sprintf(format, args...))
 }

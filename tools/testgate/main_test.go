@@ -1,142 +1,12 @@
 package main
 
 import (
-	"bytes"
-	"io"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 )
-
-func TestReader(t *testing.T) {
-	t.Parallel()
-	stream := `not an event
-{"Action":"start","Package":"p"}
-{"Action":"run","Package":"p","Test":"TestA"}
-{"Action":"output","Package":"p","Test":"TestA","Output":"=== RUN   TestA\n"}
-{"Action":"output","Package":"p","Test":"TestA","Output":"    a_test.go:3: why: it broke\n"}
-{"Action":"fail","Package":"p","Test":"TestA"}
-{"Action":"output","Package":"p","Test":"TestB","Output":"    b_test.go:7: kernel lacks sch_netem: no such file\n"}
-{"Action":"output","Package":"p","Test":"TestB","Output":"--- SKIP: TestB (0.00s)\n"}
-{"Action":"skip","Package":"p","Test":"TestB"}
-{"Action":"output","Package":"p","Test":"TestC","Output":"panic: oh\n"}
-{"Action":"output","Package":"p","Output":"FAIL\tp\t0.1s\n"}
-{"Action":"fail","Package":"p"}
-{"Action":"pass","Package":"q","Test":"TestQ"}
-{"Action":"output","Package":"q","Output":"PASS\n"}
-{"Action":"output","Package":"q","Output":"ok  \tq\t0.1s\n"}
-{"Action":"pass","Package":"q"}
-`
-	var w bytes.Buffer
-	results, err := read(&w, "race", strings.NewReader(stream))
-	if err != nil {
-		t.Fatal(err)
-	}
-	got := count(results)
-	if want := (totals{passed: 1, failed: 2, skipped: 1}); got != want {
-		t.Errorf("totals: got %v, want %v", got, want)
-	}
-	for _, want := range []string{"not an event\n", "why: it broke\n", "panic: oh\n", "FAIL\tp\t0.1s\n",
-		"ok  \tq\t0.1s\n"} {
-		if !strings.Contains(w.String(), want) {
-			t.Errorf("output lacks %q:\n%s", want, w.String())
-		}
-	}
-	if strings.Contains(w.String(), "PASS") {
-		t.Errorf("output has the bare verdict:\n%s", w.String())
-	}
-	for _, res := range results {
-		if res.Test == "TestB" && res.Reason != "kernel lacks sch_netem: no such file" {
-			t.Errorf("reason of TestB: %q", res.Reason)
-		}
-	}
-}
-
-// faulty is a package of real tests. Each has its fault only the first time it runs.
-const faulty = `package faulty
-
-import (
-	"os"
-	"testing"
-)
-
-// timeOut does what platformtest.TimedOut does.
-func timeOut(t *testing.T) {
-	if !t.Failed() {
-		t.Attr("failure", "timeout")
-	}
-	t.Fatal("timed out")
-}
-
-func TestFault(t *testing.T) {
-	fault := os.Getenv("FAULT")
-	if first := os.Mkdir(fault, 0o755) == nil; !first && fault != "always" {
-		t.Run("sub", func(*testing.T) {})
-		return
-	}
-	switch fault {
-	case "timeout", "always":
-		timeOut(t)
-	case "sub":
-		t.Run("sub", timeOut)
-	case "sibling":
-		t.Run("sub", timeOut)
-		t.Run("other", func(t *testing.T) { t.Error("wrong") })
-	case "parent":
-		t.Run("sub", timeOut)
-		t.Error("wrong")
-	case "error":
-		t.Error("wrong")
-	case "error-first":
-		t.Error("wrong")
-		timeOut(t)
-	case "race":
-		defer os.Stderr.WriteString("WARNING: DATA RACE\n")
-		timeOut(t)
-	case "panic":
-		defer panic("oh")
-		timeOut(t)
-	case "safety":
-		defer t.Error("safety rule 3 is broken")
-		timeOut(t)
-	}
-}
-`
-
-// Only a time-out gets a second try, and only one.
-func TestRun_Again(t *testing.T) {
-	dir := t.TempDir()
-	for name, text := range map[string]string{"go.mod": "module faulty\ngo 1.26\n", "faulty_test.go": faulty} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	t.Chdir(dir)
-	for fault, forgiven := range map[string]bool{
-		"timeout": true, "sub": true,
-		"always": false, "sibling": false, "parent": false,
-		"error": false, "error-first": false, "race": false, "panic": false, "safety": false,
-	} {
-		t.Run(fault, func(t *testing.T) {
-			t.Setenv("FAULT", fault)
-			out := filepath.Join(t.TempDir(), "out.json")
-			code, err := run(io.Discard,
-				[]string{"-stage", "race", "-out", out, "--", "go", "test", "-json", "-count=1", "./..."})
-			if (code == 0) != forgiven || err != nil {
-				t.Errorf("status %d, %v; forgiven should be %v", code, err, forgiven)
-			}
-			var w bytes.Buffer
-			if code, err := report(&w, []string{out}, ""); (code == 0) != forgiven || err != nil {
-				t.Errorf("the report has status %d, %v:\n%s", code, err, &w)
-			}
-			if got := strings.Contains(w.String(),
-				"unsteady in race, passed after a time-out: faulty.TestFault"); got != forgiven {
-				t.Errorf("unsteady is %v:\n%s", got, &w)
-			}
-		})
-	}
-}
 
 func TestReason(t *testing.T) {
 	t.Parallel()
@@ -154,66 +24,66 @@ func TestReason(t *testing.T) {
 	}
 }
 
-func TestReport(t *testing.T) {
-	t.Parallel()
-	const skip = `{"Stage":"race","Package":"p","Test":"TestB","Action":"skip","Reason":`
-	const pass = `{"Stage":"kernel","Package":"p","Test":"TestB","Action":"pass"}`
-	const other = `{"Stage":"race","Package":"p","Test":"TestA","Action":"pass"}`
-	cases := []struct {
-		name    string
-		results string
-		want    int
-		says    string
-	}{
-		{"no skip", other, 0, "tests: 1 passed, 0 failed, 0 skipped\n"},
-		{"feature is there in another stage", skip + `"kernel lacks softdog: ENODEV"},` + pass, 0, "passed in kernel"},
-		{"feature is nowhere", skip + `"kernel lacks softdog: ENODEV"},` + other, 1, "passed in no stage"},
-		{"feature is known to be absent", skip + `"kernel lacks zvm_iucv: ENODEV"},` + other, 0,
-			"no stage has zvm_iucv"},
-		{"feature is known to be absent, and another is missing here", skip + `"kernel lacks zvm_iucv: ENODEV"},` +
-			`{"Stage":"race","Package":"p","Test":"TestB","Action":"skip","Reason":"kernel lacks af_iucv: ` +
-			`EAFNOSUPPORT"},` + other, 0, "no stage has zvm_iucv"},
-		{"free text", skip + `"I do not feel like it"},` + pass, 1, "no reason"},
-		{"no why", skip + `"kernel lacks softdog: "},` + pass, 1, "no reason"},
-		{"short", skip + `"short: a million rounds"},` + pass, 0, "passed in kernel"},
-		{"never outside of a guest", skip + `"guest: no netlink"},` + other, 1, "passed in no stage"},
-		{"nothing ran", skip + `"short: all"}`, 1, "tests: 0 passed"},
-		{"a failure", other + `,{"Action":"fail"}`, 1, "1 failed"},
-	}
-	for _, tc := range cases {
-		t.Run(tc.name, func(t *testing.T) {
-			t.Parallel()
-			file := filepath.Join(t.TempDir(), "r.json")
-			if err := os.WriteFile(file, []byte("["+tc.results+"]"), 0o644); err != nil {
-				t.Fatal(err)
-			}
-			var w bytes.Buffer
-			got, err := report(&w, []string{file}, "# comment\nzvm_iucv needs z/VM\n")
-			if err != nil {
-				t.Fatal(err)
-			}
-			if got != tc.want || !strings.Contains(w.String(), tc.says) {
-				t.Errorf("status %d, want %d; output must contain %q:\n%s", got, tc.want, tc.says, w.String())
-			}
-		})
-	}
+// ended returns the events of a test that prints a line and ends with the action.
+func ended(test, action, line string) string {
+	return fmt.Sprintf(`{"Action":"output","Package":"p","Test":%[1]q,"Output":"    a_test.go:7: %[3]s\n"}
+{"Action":%[2]q,"Package":"p","Test":%[1]q}
+`, test, action, line)
 }
 
-// TestReport_Partial: only a missing feature of the kernel may wait for the second tier.
-func TestReport_Partial(t *testing.T) {
+func TestCheck(t *testing.T) {
 	t.Parallel()
-	for reason, want := range map[string]int{
-		"kernel lacks softdog: ENODEV": 0, "kernel lacks softdog: ": 1, "short: slow": 1, "guest: no ip": 1, "no": 1,
+	other, pass := ended("TestA", "pass", ""), ended("TestB", "pass", "")
+	skip := func(reason string) string { return other + ended("TestB", "skip", reason) }
+	for _, tc := range []struct {
+		name, race, kernel string
+		partial, accepted  bool
+		says               string
+	}{
+		{name: "no skip", race: other, kernel: other, accepted: true},
+		{name: "a package without tests", race: other + `{"Action":"skip","Package":"q"}`, kernel: other,
+			accepted: true},
+		{name: "feature is there in another stage", race: skip("kernel lacks softdog: ENODEV"), kernel: pass,
+			accepted: true, says: "skip in race, passed in kernel: kernel lacks softdog: ENODEV\n\tp.TestB\n"},
+		{name: "feature is nowhere", race: skip("kernel lacks softdog: ENODEV"), kernel: other,
+			says: "passed in no stage"},
+		{name: "feature is known to be absent", race: skip("kernel lacks zvm_iucv: ENODEV"), kernel: other,
+			accepted: true, says: "no stage has zvm_iucv"},
+		{name: "feature is known to be absent, and another is missing here",
+			race: skip("kernel lacks af_iucv: EAFNOSUPPORT"), kernel: skip("kernel lacks zvm_iucv: ENODEV"),
+			accepted: true, says: "no stage has zvm_iucv"},
+		{name: "free text", race: skip("I do not feel like it"), kernel: pass, says: "no reason"},
+		{name: "no why", race: skip("kernel lacks softdog: "), kernel: pass, says: "no reason"},
+		{name: "short", race: pass, kernel: skip("short: a million rounds"), accepted: true, says: "passed in race"},
+		{name: "never outside of a guest", race: other, kernel: skip("guest: no netlink"), says: "passed in no stage"},
+		{name: "a stage ran nothing", race: other, says: "kernel.json: 0 tests have passed"},
+		{name: "a failure", race: other + ended("TestB", "fail", ""), kernel: pass, says: "with 1 failures"},
+		{name: "a test never ends", race: other + `{"Action":"fail","Package":"p"}`, kernel: pass,
+			says: "with 1 failures"},
+		{name: "a file is cut off", race: other + `{"Action":"sk`, kernel: pass, says: "unexpected EOF"},
+		{name: "partial, a feature may wait", race: skip("kernel lacks softdog: ENODEV"), kernel: other,
+			partial: true, accepted: true, says: `left to "make nightly"`},
+		{name: "partial, no why", race: skip("kernel lacks softdog: "), kernel: other, partial: true,
+			says: "no reason"},
+		{name: "partial, another reason", race: skip("short: slow"), kernel: other, partial: true,
+			says: "passed in no stage"},
 	} {
-		file := filepath.Join(t.TempDir(), "r.json")
-		err := write(file, []result{{Test: "TestA", Action: "pass"}, {Test: "TestB", Action: "skip", Reason: reason}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		var w bytes.Buffer
-		got, err := report(&w, []string{"-partial", file}, "")
-		if err != nil || got != want || !strings.Contains(w.String(), "TestB") {
-			t.Errorf("%q: status %d, %v; want %d, and the skip listed:\n%s", reason, got, err, want, &w)
-		}
+		t.Run(tc.name, func(t *testing.T) {
+			t.Parallel()
+			var files []string
+			for name, events := range map[string]string{"race.json": tc.race, "kernel.json": tc.kernel} {
+				file := filepath.Join(t.TempDir(), name)
+				if err := os.WriteFile(file, []byte(events), 0o644); err != nil {
+					t.Fatal(err)
+				}
+				files = append(files, file)
+			}
+			var w strings.Builder
+			err := check(&w, files, features("# comment\nzvm_iucv needs z/VM\n"), tc.partial)
+			said := fmt.Sprint(w.String(), err)
+			if (err == nil) != tc.accepted || !strings.Contains(said, tc.says) {
+				t.Errorf("accepted should be %v, and the output contain %q:\n%s", tc.accepted, tc.says, said)
+			}
+		})
 	}
 }
