@@ -30,6 +30,8 @@ type Folder[T any] struct {
 
 	mu sync.Mutex
 	by map[string]*account[T]
+	// kept is how many keys forgetIdle has left the last time.
+	kept int
 }
 
 // Held is the summary of N entries that did not pass. Only the last of them is kept.
@@ -52,12 +54,12 @@ func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
 		f.by = map[string]*account[T]{}
 	}
 	if f.by[key] == nil {
-		// Forget the keys that hold nothing back and have their full burst again: they are no different from new keys.
-		maps.DeleteFunc(f.by, func(_ string, a *account[T]) bool {
-			return a.held.N == 0 && a.allowance.TokensAt(now) >= float64(f.Burst)
-		})
+		// A look at all keys for each new one would take quadratic time when a thousand services start.
+		if f.isFull() || len(f.by) >= 2*f.kept {
+			f.forgetIdle(now)
+		}
 		// All keys beyond the bound share the empty key.
-		if f.Keys > 0 && len(f.by) >= f.Keys {
+		if f.isFull() {
 			key = ""
 		}
 	}
@@ -72,6 +74,17 @@ func (f *Folder[T]) Pass(key string, entry T, now time.Time) bool {
 	}
 	a.held = Held[T]{a.held.N + 1, entry}
 	return false
+}
+
+func (f *Folder[T]) isFull() bool { return f.Keys > 0 && len(f.by) >= f.Keys }
+
+// forgetIdle drops the keys that hold nothing back and have their full burst again. They are no different from new
+// keys.
+func (f *Folder[T]) forgetIdle(now time.Time) {
+	maps.DeleteFunc(f.by, func(_ string, a *account[T]) bool {
+		return a.held.N == 0 && a.allowance.TokensAt(now) >= float64(f.Burst)
+	})
+	f.kept = len(f.by)
 }
 
 // Due returns the summaries that are to be written now, and reports whether others wait.

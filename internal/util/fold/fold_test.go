@@ -40,6 +40,20 @@ func TestFolder(t *testing.T) {
 	}
 }
 
+func TestFolder_ForgetsIdleKeys(t *testing.T) {
+	t.Parallel()
+	const busy = 10 // Each key has its allowance back when so many others have come.
+	for name, keys := range map[string]int{"no bound": 0, "a bound that the busy keys stay below": busy + 1} {
+		f, now := Folder[int]{Burst: 1, Every: busy * time.Second, Keys: keys}, time.Unix(1e9, 0)
+		for i := range 1000 {
+			passes := f.Pass(fmt.Sprint(i), i, now.Add(time.Duration(i)*time.Second))
+			if !passes || len(f.by) > 2*busy {
+				t.Fatalf("%s: entry %d passes: %t, with %d keys in memory", name, i, passes, len(f.by))
+			}
+		}
+	}
+}
+
 func TestFolder_KeepsKeysApart(t *testing.T) {
 	t.Parallel()
 	f, now := Folder[string]{Burst: 1, Every: time.Minute}, time.Unix(1e9, 0)
