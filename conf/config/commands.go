@@ -33,6 +33,9 @@ type commandSyntax struct {
 // one of them, when it is in lower case.
 var commandHints = []string{"command", "cmd", "script", "program", "hook", "conn", "dsn"}
 
+// commandSeparators are a second such test. Each match has one of them between the name and the command.
+const commandSeparators = `=:"`
+
 var commands = sync.OnceValue(func() commandSyntax {
 	// inText matches NAME=VALUE, where NAME is one of commandNames. Its alternatives for VALUE are, in order:
 	//
@@ -82,7 +85,7 @@ func hideCommand(element, command string) string {
 // eachCommand calls found with the place of each command that follows its name in a line. lower is the line in lower
 // case.
 func eachCommand(line, lower string, found func(from, to int)) {
-	if firstHint(lower, commandHints) < 0 {
+	if !strings.ContainsAny(line, commandSeparators) || firstHint(lower, commandHints) < 0 {
 		return
 	}
 	for at := 0; ; {
