@@ -46,10 +46,12 @@ type agent struct {
 	run    Agent
 	kill   func() // nil while the agent waits
 	killed bool   // the core has asked to kill it
+	// check is the result of isCheck, which startAgents needs for the whole queue whenever an agent ends.
+	check bool
 }
 
-// isCheck reports whether the agent changes nothing.
-func (a *agent) isCheck() bool {
+// isCheck reports whether an agent changes nothing.
+func isCheck(a executor.RunAgent) bool {
 	return slices.Contains([]string{"status", "monitor", "validate-all"}, a.Call.Action)
 }
 
@@ -61,20 +63,20 @@ func startsNothing(a executor.RunAgent) bool {
 	case resource.CheckParallel: // It is part of a stop, and must not queue behind checks that hang.
 		return true
 	}
-	return (&agent{RunAgent: a}).isCheck()
+	return isCheck(a)
 }
 
 // add queues an agent. It waits at least until the end of the step, because a later action of the same step may kill
 // it, and it must not have started by then.
 func (p *agentQueue) add(a executor.RunAgent, run Agent) {
-	x := &agent{RunAgent: a, run: run}
+	x := &agent{RunAgent: a, run: run, check: isCheck(a)}
 	p.all[a.ID] = x
 	p.waiting = append(p.waiting, x)
 }
 
 // counter returns the count of the running agents of a's kind, and their limit.
 func (p *agentQueue) counter(a *agent) (n *int, limit int) {
-	if a.isCheck() {
+	if a.check {
 		return &p.checks, maxChecks
 	}
 	return &p.actions, maxActions
@@ -84,7 +86,7 @@ func (p *agentQueue) counter(a *agent) (n *int, limit int) {
 func (p *agentQueue) inWave() bool {
 	wanted := p.actions
 	for _, a := range p.waiting {
-		if !a.killed && !a.isCheck() {
+		if !a.killed && !a.check {
 			wanted++
 		}
 	}
@@ -126,7 +128,7 @@ func (d *Daemon) agentEnded(a *agent, result executor.AgentEnded) {
 	*n--
 	delete(p.all, a.ID)
 	result.ID = a.ID
-	makesRoom := !a.isCheck() && !d.closed
+	makesRoom := !a.check && !d.closed
 	if makesRoom && !d.wasPaused() { // After a pause, the core must be asked first whether this node may still act.
 		d.startAgents()
 	}
