@@ -91,7 +91,12 @@ func (r rooted) OpenFile(name string, flag int, perm fs.FileMode) (platform.File
 	return f, nil
 }
 
-func (r rooted) ReadFile(name string) ([]byte, error) { return os.ReadFile(r.Path(name)) }
+func (r rooted) ReadFile(name string) ([]byte, error) {
+	if strings.HasPrefix(name, "/proc/") || strings.HasPrefix(name, "/sys/") {
+		return platform.ReadKernelFile(r.Path(name))
+	}
+	return os.ReadFile(r.Path(name))
+}
 
 func (r rooted) WriteFile(name string, data []byte, perm fs.FileMode) error {
 	return r.create(name, func() error { return replaceFile(r.Path(name), data, perm) })

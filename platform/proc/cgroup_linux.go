@@ -126,7 +126,7 @@ func sweep(parent string) {
 
 // ownCgroup is the folder of this process's group.
 func ownCgroup() (string, bool) {
-	text, err := os.ReadFile("/proc/self/cgroup")
+	text, err := platform.ReadKernelFile("/proc/self/cgroup")
 	name := platform.Cgroup(string(text))
 	if err != nil || name == "" {
 		return "", false
@@ -182,7 +182,7 @@ func (g *cgroup) release(killed bool) {
 		if g.remove() {
 			return
 		}
-		pids, err := os.ReadFile(filepath.Join(g.dir, "cgroup.procs"))
+		pids, err := platform.ReadKernelFile(filepath.Join(g.dir, "cgroup.procs"))
 		if err != nil {
 			return
 		}

@@ -78,7 +78,7 @@ func eachProcess(file string, f func(pid int, text string)) {
 		if err != nil {
 			continue
 		}
-		if text, err := os.ReadFile("/proc/" + name + "/" + file); err == nil {
+		if text, err := platform.ReadKernelFile("/proc/" + name + "/" + file); err == nil {
 			f(pid, string(text))
 		}
 	}

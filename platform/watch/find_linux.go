@@ -48,7 +48,7 @@ func Processes(proc, root string) (map[string][]int, error) {
 		if err != nil {
 			continue
 		}
-		stat, _ := os.ReadFile(filepath.Join(proc, e.Name(), "stat")) // it may have ended
+		stat, _ := platform.ReadKernelFile(filepath.Join(proc, e.Name(), "stat")) // it may have ended
 		all[pid] = info{parent: platform.ParentPID(string(stat)), instance: instanceOf(proc, root, pid)}
 	}
 	self := os.Getpid()
@@ -79,7 +79,7 @@ func Processes(proc, root string) (map[string][]int, error) {
 // instanceOf returns the resource ("type:name") that a process belongs to. It returns "" if there is none, or if the
 // process cannot be read.
 func instanceOf(proc, root string, pid int) string {
-	if text, err := os.ReadFile(filepath.Join(proc, strconv.Itoa(pid), "cgroup")); err == nil {
+	if text, err := platform.ReadKernelFile(filepath.Join(proc, strconv.Itoa(pid), "cgroup")); err == nil {
 		group := cmp.Or(groupInstance(string(text)), platform.SessionGroup(platform.Cgroup(string(text)), readText))
 		if group != "" {
 			nodeSuffix := platform.GroupName("", root) // A group is named after its resource, followed by this.
@@ -124,6 +124,6 @@ func groupInstance(text string) (name string) {
 
 // readText returns "" for a file that cannot be read.
 func readText(file string) string {
-	text, _ := os.ReadFile(file)
+	text, _ := platform.ReadKernelFile(file)
 	return string(text)
 }

@@ -274,7 +274,7 @@ func (r *procReader) text(pid, file string) string {
 	if !strings.HasPrefix(file, "/") {
 		file = "/proc/" + pid + "/" + file
 	}
-	text, err := os.ReadFile(file)
+	text, err := platform.ReadKernelFile(file)
 	r.note(err)
 	return string(text)
 }
