@@ -399,7 +399,7 @@ share() { :; }
 
 # ---- z/VM ------------------------------------------------------------------
 
-zvm() { "$(cat "$LAB_DIR/build")/usr/sbin/smapid" ctl --control "$LAB_DIR/zvm.sock" "$@"; }
+zvm() { "${LAB_ZVM_BUILD:-$(cat "$LAB_DIR/build")}/usr/sbin/smapid" ctl --control "$LAB_DIR/zvm.sock" "$@"; }
 
 hook() {
 	echo "$(date +%T.%3N) $1 $2" >>"$LAB_DIR/power.log"
@@ -524,8 +524,9 @@ up() {
 	done
 	mke2fs -q -F -t ext4 "$(cat "$LAB_DIR/dev/data")" || die "no file system on the shared disk"
 	local systems=(--listen "tls:$LAB_NET.1:44444,tls=optional" --guests "$(guests "$n")" "$(authority)" CMANAGER:SECRET)
+	local zvm_build=${LAB_ZVM_BUILD:-$LAB_BUILD}
 	if [ -n "${LAB_ZVM:-}" ]; then systems=(--config "$LAB_ZVM"); fi
-	daemon zvm nsenter --net="/run/netns/$LAB_NAME" "$LAB_BUILD/usr/sbin/smapid" "${systems[@]}" \
+	daemon zvm nsenter --net="/run/netns/$LAB_NAME" "$zvm_build/usr/sbin/smapid" "${systems[@]}" \
 		--hook-limit 2m --control "$LAB_DIR/zvm.sock" \
 		--on-logoff "$self hook \"\$1\" \"\$2\"" --on-logon "$self hook \"\$1\" \"\$2\""
 	start_observers "$n" "$conf" "$labtool" watch "$LAB_DIR" "$groups"
