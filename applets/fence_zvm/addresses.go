@@ -10,7 +10,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/parallel"
 )
 
@@ -54,5 +54,5 @@ func (d *device) proveAddresses(ctx context.Context, p Plan) *agentproto.FaultEr
 		why = fault.Detail
 	}
 	return &agentproto.FaultError{Fault: agentproto.StatusUnknown, Detail: "guest " + p.Guest +
-		" is on, but could not be proven off after a logoff, because " + string(api.CauseOneAddress) + ": " + why}
+		" is on, but could not be proven off after a logoff, because " + string(fence.CauseOneAddress) + ": " + why}
 }

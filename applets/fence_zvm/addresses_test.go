@@ -9,17 +9,8 @@ import (
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
-
-// twoMembers is an SSI cluster whose first member runs both guests.
-func twoMembers() zvmsim.Config {
-	cfg := zvmtest.Config("CNODE1", "CNODE2")
-	s := &cfg.Systems[0]
-	s.Members = append(s.Members, s.Members[0])
-	s.Members[1].Name = "ZVM2"
-	return cfg
-}
 
 // TestAddresses_AgreeWithOff: the test of a device passes exactly if the guest could be fenced after a logoff.
 func TestAddresses_AgreeWithOff(t *testing.T) {
@@ -39,7 +30,7 @@ func TestAddresses_AgreeWithOff(t *testing.T) {
 	} {
 		for _, test := range []string{"device", "addresses"} {
 			synctest.Test(t, func(t *testing.T) {
-				b := newBench(t, twoMembers())
+				b := newBench(t, zvmtest.TwoMembers())
 				b.sim.Do(zvmsim.SetMember{Member: "ZVM2", State: tc.state})
 				options := manualStdin + "ipaddr=ZVM1,ZVM2\n" + tc.options
 				if b.stdin(options+"action=status\n") != 0 {
@@ -47,10 +38,11 @@ func TestAddresses_AgreeWithOff(t *testing.T) {
 				}
 				passed := b.stdin(options+"action=status\nverify_plug="+test+"\n") == 0
 				said := b.env.Stderr.String()
-				if passed != tc.works || !passed && !(api.CauseOneAddress.In(said) && strings.Contains(said, "ZVM2")) {
+				named := fence.CauseOneAddress.In(said) && strings.Contains(said, "ZVM2")
+				if passed != tc.works || !passed && !named {
 					t.Errorf("%+v: the test %s has passed: %v: %s", tc, test, passed, said)
 				}
-				if n := b.requests(smapi.SSIQuery); n > 0 && test == "addresses" && tc.state == zvmsim.MemberUp {
+				if n := b.sim.Requests(smapi.SSIQuery); n > 0 && test == "addresses" && tc.state == zvmsim.MemberUp {
 					t.Errorf("a routine test has called SSI_Query %d times", n)
 				}
 				b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})

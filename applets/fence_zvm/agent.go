@@ -1,5 +1,5 @@
-// Package zvm switches z/VM guests off and on, and hears of their end. It has the two fence agents fence_zvm and
-// fence_zvmip, which differ only in the transport, and the [Driver] that fenced uses.
+// Package zvm switches z/VM guests off and on. It has the two fence agents fence_zvm and fence_zvmip, which differ
+// only in the transport.
 //
 //	agent.go     reads the options and prints the result
 //	core.go      switches a guest off, and decides when that is proven
@@ -12,9 +12,8 @@
 //	monitor.go   tests whether a device could fence
 //	device.go    makes the SMAPI calls that the core asks for
 //	directory.go keeps a directory manager that sleeps from using up SMAPI's workers
-//	watcher.go   turns z/VM's events into reports for fenced; listen.go keeps the subscription
-//	moves.go     follows the relocations of guests
-//	driver.go    tries a password with one login
+//	access.go    reads the options of a fence device for the driver
+//	driver/      what fenced and haobox do with z/VM without running an agent
 //	smapi/       the protocol
 //	zvmsetup/    the files that prepare z/VM for a cluster
 //
@@ -36,7 +35,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
@@ -64,8 +63,11 @@ type Agent struct {
 	// Dial returns the way to an endpoint; nothing is connected yet. The
 	// error is about the endpoint or the CA file.
 	Dial func(Endpoint) (smapi.Dialer, error)
-	// Pair asks corosync about this machine's cluster. It is called only under Pacemaker, and may be nil.
-	Pair func(context.Context) Pair
+	// AwaitPermit is permit.AwaitInRace. Run needs it, and calls it before each order that logs a guest off.
+	AwaitPermit func(ctx context.Context, env platform.Env, won bool) *agentproto.FaultError
+	// Pair asks corosync about this machine's cluster. It also returns the user ID of the z/VM guest that this machine
+	// is, or "". It is called only under Pacemaker, and may be nil.
+	Pair func(context.Context) (pair Pair, guest string)
 	// Detach starts this agent again with an input, and lets it outlive this run. It may be nil.
 	Detach func(input string) error
 }
@@ -92,33 +94,6 @@ func (a *Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comm
 		}
 		return r.execute(ctx, env, log)
 	})
-}
-
-// Clients returns a SMAPI client for each address in the options of a fence device, and the guests that the options
-// name. stdin has the options as the agent reads them.
-func (a *Agent) Clients(
-	ctx context.Context, env platform.Env, stdin []byte,
-) (clients []*smapi.Client, guests []string, err error) {
-	r, err := a.request(env, stdin)
-	if err == nil {
-		err = r.check(ctx, env)
-	}
-	if err != nil {
-		return nil, nil, err
-	}
-	r.lookUp(ctx, env)
-	return r.clients(env, nil), r.plugs, nil
-}
-
-// Names returns the addresses and the guests in the options of a fence device. Unlike
-// Clients, it needs no password.
-func (a *Agent) Names(env platform.Env, stdin []byte) (addresses, guests []string, err error) {
-	r, err := a.request(env, stdin)
-	if err != nil {
-		return nil, nil, err
-	}
-	addressErr, plugsErr := r.checkAddress(), r.checkPlugs()
-	return r.names, r.plugs, cmp.Or(addressErr, plugsErr)
 }
 
 // request reads the options of a fence device as those of a status request.
@@ -323,7 +298,7 @@ func (r *request) device(env platform.Env, log *agentproto.Log) *device {
 	return &device{names: r.names, clients: r.clients(env, traceTo(log)), clock: env.Clock, log: log,
 		self: cmp.Or(r.user, "ALL"),
 		awaitPermit: func(ctx context.Context, won bool) *agentproto.FaultError {
-			return agentproto.AwaitRacePermit(ctx, env, won)
+			return r.agent.AwaitPermit(ctx, env, won)
 		},
 		unreachable: UnreachableOf(r.values.Text("ssi_unreachable")),
 		allSystems:  r.values.Bool(AllSystems), fs: env.FS, ledger: agentproto.NewLedger(env, r.values),
@@ -490,7 +465,7 @@ func (r *request) conclude(log *agentproto.Log, err error) int {
 		detail = r.action + " of " + strings.Join(r.plugs, ",") + ": " + detail
 	}
 	// A user whose TLS is not working is setting the device up, and would run into the lack of all_systems next.
-	if api.CauseNoTLS.In(detail) && !r.values.Bool(AllSystems) {
+	if fence.CauseNoTLS.In(detail) && !r.values.Bool(AllSystems) {
 		detail += "; " + LikelyAdvice
 	}
 	log.Fail(fault.Fault.String(), detail)

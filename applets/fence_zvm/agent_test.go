@@ -20,7 +20,8 @@ import (
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/agentproto/permit"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/rapidtest"
@@ -49,15 +50,6 @@ func newBench(t testing.TB, cfg zvmsim.Config) *bench {
 		switch {
 		case scheme == "iucv":
 			return b.sim.Dialer("", "CNODE2"), nil
-		case host == "down":
-			return smapi.DialFunc(func(context.Context) (smapi.Conn, error) {
-				return nil, errors.New("no route to host")
-			}), nil
-		case host == "mute":
-			return smapi.DialFunc(func(ctx context.Context) (smapi.Conn, error) {
-				<-ctx.Done()
-				return nil, ctx.Err()
-			}), nil
 		case host == "unfit":
 			return smapi.DialFunc(func(context.Context) (smapi.Conn, error) { return nil, smapi.ErrRequest }), nil
 		case host == "bad":
@@ -71,8 +63,9 @@ func newBench(t testing.TB, cfg zvmsim.Config) *bench {
 				return oddNames{c}, err
 			}), nil
 		}
-		return b.sim.Dialer(host, ""), nil
+		return b.sim.DialerAt(host), nil
 	}}
+	b.agent.AwaitPermit = permit.AwaitInRace
 	return b
 }
 
@@ -306,7 +299,8 @@ func TestAgent_PasswordSources(t *testing.T) {
 			Result: platform.Result{ExitCode: -1, Signal: 9, TimedOut: true},
 		}
 		if s := b.args(append(slices.Clone(base), "password_script", "sleep 99")...); s != 1 ||
-			!strings.Contains(b.env.Stderr.String(), "gave no answer in 10 s") || !api.TooSlow(b.env.Stderr.String()) {
+			!strings.Contains(b.env.Stderr.String(), "gave no answer in 10 s") ||
+			!fence.TooSlow(b.env.Stderr.String()) {
 			t.Errorf("a script that hangs: status %d: %s", s, b.env.Stderr)
 		}
 	})
@@ -605,7 +599,7 @@ func TestAgent_SingleLogin(t *testing.T) {
 			s.Members[1].Name = "ZVM2"
 			b := newBench(t, cfg)
 			b.stdin(manualStdin + "ipaddr=ZVM1,mute,ZVM2\naction=status\nverify_plug=1\npasswd=WRONG\n" + options)
-			if got := b.requests(""); got != want {
+			if got := b.sim.Requests(""); got != want {
 				t.Errorf("with %q: %d requests, want %d", options, got, want)
 			}
 		})
@@ -625,7 +619,7 @@ func TestAgent_LimitFactor(t *testing.T) {
 			cfg.Faults = append(cfg.Faults, f)
 			b := newBench(t, cfg)
 			status := b.stdin(manualStdin + "action=off\nsingle_login=1\nlimit_factor=" + factor + "\n")
-			if status != want || status != 0 && !api.TooSlow(b.env.Stderr.String()) {
+			if status != want || status != 0 && !fence.TooSlow(b.env.Stderr.String()) {
 				t.Errorf("with the factor %s: status %d: %s", factor, status, b.env.Stderr.String())
 			}
 		})
@@ -635,29 +629,8 @@ func TestAgent_LimitFactor(t *testing.T) {
 // fenced learns only from the agent's words that the next attempt needs more time.
 func TestAgent_SlowLookupIsRecognized(t *testing.T) {
 	t.Parallel()
-	if !api.TooSlow(transport.ErrLookupLimit.Error()) {
-		t.Errorf("api.TooSlow does not recognize %q", transport.ErrLookupLimit)
-	}
-}
-
-// TestAgent_LastAddress: every way to z/VM falls back to the last address of a name that cannot be resolved.
-func TestAgent_LastAddress(t *testing.T) {
-	t.Parallel()
-	const dir, name = "/var/lib/haobox/fence_addresses/", "zvm..invalid" // No name server is asked for such a name.
-	const options = manualStdin + "action=monitor\nipport=1\nipaddr=" + name
-	env, agent := platformtest.NewEnv(t), Agent{Name: IP, Dial: Dial}
-	env.Env.Clock = platform.SystemClock{}
-	entry := []byte("127.0.0.1 2000-01-01T00:00:00Z")
-	if err := errors.Join(env.FS.MkdirAll(dir, 0o700), env.FS.WriteFile(dir+name, entry, 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	agent.Run(t.Context(), env.WithStdin(options), nil)
-	l := Listener{Agent: &agent, Env: env.Env, Options: []byte(options), Guard: new(heard).guard}
-	_, err := l.Inactive(t.Context(), "CNODE1")
-	for i, said := range []any{env.Stderr, err, l.Provable(t.Context())} {
-		if !strings.Contains(fmt.Sprint(said), "its last address does not work") {
-			t.Errorf("way %d: %v", i, said)
-		}
+	if !fence.TooSlow(transport.ErrLookupLimit.Error()) {
+		t.Errorf("fence.TooSlow does not recognize %q", transport.ErrLookupLimit)
 	}
 }
 
@@ -668,4 +641,43 @@ func TestAnswerOf_KeepsTheError(t *testing.T) {
 	if !errors.Is(a.Err, smapi.ErrTimeout) || errors.Is(a.Err, smapi.ErrProtocol) {
 		t.Errorf("got %v", a.Err)
 	}
+}
+
+// TestAgent_SkipWaitOn: the reboot ends while the guest logs on, and that goes on.
+func TestAgent_SkipWaitOn(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		status := b.stdin(manualStdin + "skip_wait_on=1\n")
+		if state := b.sim.State("CNODE1"); status != 0 || state != zvmsim.Starting ||
+			!strings.Contains(b.env.Stdout.String(), "Rebooted") {
+			t.Errorf("exit status %d, and the guest is %v", status, state)
+		}
+		time.Sleep(time.Minute)
+		if state := b.sim.State("CNODE1"); state != zvmsim.On {
+			t.Errorf("later the guest is %v", state)
+		}
+	})
+}
+
+// TestAgent_DirectoryAsleep: agents that give up on the directory leave workers for fencing, and ask again later.
+func TestAgent_DirectoryAsleep(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, zvmtest.Config("CNODE1"))
+		b.sim.Fault(t, "function=Image_Name_Query_DM,count=1,do=stall-response,delay=2m")
+		for _, options := range []string{"action=list", "action=list", "action=status\nverify_plug=1\nplug=TYPO"} {
+			if status := b.stdin(manualStdin + options); status != 1 {
+				t.Errorf("%q: exit status %d", options, status)
+			}
+		}
+		time.Sleep(directorySleep)
+		synctest.Wait()
+		if n := b.sim.Requests("_DM"); n != 1 {
+			t.Errorf("%d calls have gone to the directory", n)
+		}
+		if b.stdin(manualStdin+"action=list")+b.stdin(manualStdin+"action=list") != 0 {
+			t.Errorf("no list from a directory that is awake: %s", b.env.Stderr)
+		}
+	})
 }

@@ -39,9 +39,9 @@ const (
 	cyclePause = 200 * time.Millisecond
 	// minFirstAnswer is the shortest time that a member gets for its first answer.
 	minFirstAnswer = time.Second
-	// silentAfter is when SSI_Query is asked about a member whose first call is still under
+	// SilentAfter is when SSI_Query is asked about a member whose first call is still under
 	// way. A system that is down does not refuse a connection, so that call lasts to its limit.
-	silentAfter = time.Second
+	SilentAfter = time.Second
 	// consoleLimit is how long fencing waits for the console output.
 	consoleLimit = 2 * time.Second
 )
@@ -603,7 +603,7 @@ func (c *Core) nextWake(now time.Time) time.Time {
 		}
 		if !m.answered {
 			wakeAt(c.begunAt.Add(c.plan.FirstAnswerLimit))
-			wakeAt(m.sentAt.Add(silentAfter))
+			wakeAt(m.sentAt.Add(SilentAfter))
 		}
 	}
 	return at
@@ -871,7 +871,7 @@ func (c *Core) onlySilent(now time.Time) bool {
 		if m.excused {
 			continue
 		}
-		justAsked := m.fault == nil && m.pending.ID != 0 && now.Sub(m.sentAt) < silentAfter
+		justAsked := m.fault == nil && m.pending.ID != 0 && now.Sub(m.sentAt) < SilentAfter
 		switch {
 		case m.recycleProven, c.reportsOff(i):
 			off++

@@ -73,7 +73,7 @@ func TestMonitor_RecyclesNobody(t *testing.T) {
 		cfg.Systems[0].DirectoryDown = true
 		b := newBench(t, cfg)
 		b.stdin(manualStdin + "action=monitor\n")
-		if n := b.requests(smapi.ImageRecycle); n != 0 {
+		if n := b.sim.Requests(smapi.ImageRecycle); n != 0 {
 			t.Errorf("safety rule: monitor has sent %d orders for a guest that is logged on", n)
 		}
 	})
@@ -85,8 +85,8 @@ func TestMonitor_LeavesTheDirectoryToFencing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, zeroDelays(zvmtest.Config("CNODE1")))
 		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
-		b.fault(t, "function=Image_Recycle,do=code,rc=100,rs=16")
-		b.fault(t, "function=Image_Name_Query_DM,count=1,do=stall-response,delay=10s")
+		b.sim.Fault(t, "function=Image_Recycle,do=code,rc=100,rs=16")
+		b.sim.Fault(t, "function=Image_Name_Query_DM,count=1,do=stall-response,delay=10s")
 		for _, action := range []string{"monitor", "off"} {
 			if b.stdin(manualStdin+"action="+action+"\n") != 0 {
 				t.Errorf("%s fails: %s", action, b.env.Stderr)

@@ -19,7 +19,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -49,7 +49,7 @@ func (c Call) Record(ledger *agentproto.Ledger, limit time.Duration) (ended func
 	}
 	end := ledger.Begin(c.powerAction(), c.Target, limit)
 	// An agent that sees its guest go off stops waiting early. The request may still be in z/VM's queue then.
-	endQueued := ledger.Begin(c.powerAction(), c.Target, requestLife-api.RequestLifetime)
+	endQueued := ledger.Begin(c.powerAction(), c.Target, requestLife-fence.RequestLifetime)
 	return func(a Answer) {
 		open := c.staysOpen(a)
 		end(open)

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // TestAgent_SlowZVM: z/VM executes power requests late, also those that an agent has given up. A caller repeats each
@@ -42,7 +42,7 @@ func TestAgent_SlowZVM(t *testing.T) {
 				}
 				synctest.Test(t, func(t *testing.T) {
 					b := newBench(t, zvmtest.Config("CNODE1", "CNODE2"))
-					b.fault(t, fault)
+					b.sim.Fault(t, fault)
 					for action := range strings.FieldsSeq(tc.actions) {
 						b.repeat(t, manualStdin+tc.options+"action="+action+"\n")
 					}
@@ -74,7 +74,7 @@ func (b *bench) repeat(t *testing.T, stdin string) {
 func (b *bench) staysAt(t *testing.T, want zvmsim.State, name string) {
 	time.Sleep(time.Second) // With skip_wait_on, the logon is still under way.
 	before := len(b.sim.Actions())
-	time.Sleep(2 * api.RequestLifetime)
+	time.Sleep(2 * fence.RequestLifetime)
 	for _, a := range b.sim.Actions()[before:] {
 		if c, is := a.(zvmsim.Changed); is && c.Guest == "CNODE1" {
 			t.Errorf("safety rule: %s: CNODE1 goes to %v afterwards", name, c.To)
@@ -90,7 +90,7 @@ func TestAgent_OpenRequests(t *testing.T) {
 	const (
 		order    = "function=Image_Deactivate,count=1,do="
 		rebooted = " [CNODE1 off CNODE1 on]"
-		deferred = string(api.CauseOnDeferred)
+		deferred = string(fence.CauseOnDeferred)
 	)
 	runCalls(t, []call{
 		{"", order + "stall-id,delay=13s", "exit 0 after 13s" + rebooted + "; !waiting up to"},

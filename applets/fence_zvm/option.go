@@ -11,18 +11,17 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // The names of the two agents.
 const (
 	// IUCV is fence_zvm: SMAPI over AF_IUCV, the guest's own name is its
 	// credential.
-	IUCV = config.AgentZVMIUCV
+	IUCV = "fence_zvm"
 	// IP is fence_zvmip: SMAPI over TCP with user id and password.
-	IP = config.AgentZVMIP
+	IP = "fence_zvmip"
 )
 
 // AllSystems is the option by which an administrator declares that a device names every z/VM system that can run
@@ -30,12 +29,12 @@ const (
 const AllSystems = "all_systems"
 
 // DeclareAdvice says what to do about a device that cannot learn whether its z/VM is a member of an SSI cluster.
-// The text of api.CauseSystemsUndeclared is the setting itself, "all_systems=1".
-const DeclareAdvice = "set " + string(api.CauseSystemsUndeclared) + " if this one fence device names the only z/VM " +
-	"system or all members of its SSI cluster, or allow SSI_Query in VSMWORK1 AUTHLIST"
+// The text of fence.CauseSystemsUndeclared is the setting itself, "all_systems=1".
+const DeclareAdvice = "set " + string(fence.CauseSystemsUndeclared) + " if this one fence device names the only " +
+	"z/VM system or all members of its SSI cluster, or allow SSI_Query in VSMWORK1 AUTHLIST"
 
 // LikelyAdvice is DeclareAdvice for a device that has not reached z/VM yet, so that SSI_Query may still be allowed.
-const LikelyAdvice = "unless the user may call SSI_Query, also set " + string(api.CauseSystemsUndeclared) +
+const LikelyAdvice = "unless the user may call SSI_Query, also set " + string(fence.CauseSystemsUndeclared) +
 	", with all members of an SSI cluster in one device"
 
 // ServerGuest is the SMAPI server for IUCV in z/VM's default configuration.
@@ -67,8 +66,8 @@ func Options(agent string) []agentproto.Option {
 // ipOnly and iucvOnly are the options that only one of the agents uses.
 var (
 	ipOnly = []string{"ipport", "username", "password", "password_script", "password_file", "ssl", "ssl_secure",
-		"ssl_insecure", "disable_ssl", "ssl_ca", config.PinnedOption, "inet4_only", "inet6_only", "gnutlscli_path",
-		"tls1.0", "notls"}
+		"ssl_insecure", "disable_ssl", "ssl_ca", agentproto.PinnedOption.Name, "inet4_only", "inet6_only",
+		"gnutlscli_path", "tls1.0", "notls"}
 	iucvOnly = []string{"zvmsys"}
 )
 

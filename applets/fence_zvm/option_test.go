@@ -61,7 +61,7 @@ func (c call) result(t *testing.T) string {
 			script.Result = platform.Result{ExitCode: int(step[5] - '0')}
 			b.env.Runner.Programs = map[string]platformtest.Program{"sh": script}
 		case strings.Contains(step, "do="):
-			b.fault(t, step)
+			b.sim.Fault(t, step)
 		}
 	}
 	began, before := time.Now(), len(b.sim.Actions())

@@ -12,7 +12,6 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -39,14 +38,15 @@ func (r *request) pair(ctx context.Context, env platform.Env) (Pair, string) {
 	if !agentproto.UnderPacemaker(env) || r.agent.Pair == nil {
 		return NoPair, ""
 	}
+	pair, guest := r.agent.Pair(ctx)
 	host, _ := env.Hostname() // Without a name, there is no race.
 	short, _, _ := strings.Cut(host, ".")
 	// A wrong name does no harm: a race first looks whether that guest is running.
-	self := cmp.Or(machineid.Read(env.FS).ZVMGuest(), strings.ToUpper(short))
+	self := cmp.Or(guest, strings.ToUpper(short))
 	if !smapi.ValidUserID(self) {
 		return NoPair, ""
 	}
-	return r.agent.Pair(ctx), self
+	return pair, self
 }
 
 // race returns the fence race for a power action on the first plug.

@@ -46,7 +46,7 @@ func TestFence_Permits(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, zvmtest.Config("CNODE1"))
-			b.fault(t, "function=Image_Deactivate,count=1,do=not-executed")
+			b.sim.Fault(t, "function=Image_Deactivate,count=1,do=not-executed")
 			env := b.env.Env
 			r, err := b.agent.request(env, []byte(manualStdin))
 			if err != nil || r.check(t.Context(), env) != nil {
@@ -71,7 +71,7 @@ func TestFence_Permits(t *testing.T) {
 			if own := time.Since(began) - time.Duration(asked)*tc.wait; tc.off && own >= plan.PowerTimeout {
 				t.Errorf("%s: the guest is off, but the agent has waited until its limit", name)
 			}
-			if orders := b.requests(smapi.ImageDeactivate); orders != tc.orders || (out.Err == nil) != tc.off {
+			if orders := b.sim.Requests(smapi.ImageDeactivate); orders != tc.orders || (out.Err == nil) != tc.off {
 				t.Errorf("%s: %v after %d orders", name, out.Err, orders)
 			}
 		})

@@ -42,7 +42,7 @@ func (b *bench) pacemakerOn(t *testing.T, guest string, pair Pair) *pacemakerNod
 	n.env.Env.Clock = platform.SystemClock{}
 	n.env.Env.Hostname = func() (string, error) { return strings.ToLower(guest) + ".example.org", nil }
 	n.env.Vars["PCMK_service"] = "pacemaker-fenced"
-	n.agent.Pair = func(context.Context) Pair { return pair }
+	n.agent.Pair = func(context.Context) (Pair, string) { return pair, "" }
 	return n
 }
 
@@ -106,7 +106,7 @@ func TestRace_SplitUnderPacemaker(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				b := newBench(t, pairConfig(tc.logoff, tc.flagsOf...))
 				if tc.fault != "" {
-					b.fault(t, tc.fault)
+					b.sim.Fault(t, tc.fault)
 				}
 				n1, n2 := b.pacemakerOn(t, "N1", PairSplit), b.pacemakerOn(t, "N2", PairSplit)
 				var nodes sync.WaitGroup
@@ -153,7 +153,7 @@ func TestRace_HungPeer(t *testing.T) {
 					b.sim.Do(zvmsim.SetGuest{Guest: flag, State: zvmsim.On})
 				}
 				if tc.fault != "" {
-					b.fault(t, tc.fault)
+					b.sim.Fault(t, tc.fault)
 				}
 				n2 := b.pacemakerOn(t, "N2", PairSplit)
 				if took := n2.fence("N1"); b.isOn("N1") || took < tc.least || took > tc.within {
@@ -175,7 +175,7 @@ func TestRace_OnlyInASplit(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, pairConfig(time.Second, "N1", "N2"))
 			b.pacemakerOn(t, "N2", pair).fence("N1")
-			if logons := b.requests(smapi.ImageActivate); b.isOn("N1") || logons > 0 {
+			if logons := b.sim.Requests(smapi.ImageActivate); b.isOn("N1") || logons > 0 {
 				t.Errorf("pair %d: N1 is %v after %d logons", pair, b.sim.State("N1"), logons)
 			}
 		})
@@ -237,7 +237,7 @@ func TestFlag_Test(t *testing.T) {
 				b.sim.Do(zvmsim.SetGuest{Guest: FlagOf("N2"), State: zvmsim.On})
 			}
 			if tc.fault != "" {
-				b.fault(t, tc.fault)
+				b.sim.Fault(t, tc.fault)
 			}
 			status := b.stdin(pairStdin + "action=status\nplug=N1\nrace_guest=N2\ntest_flag=1\n")
 			if status != tc.status || status == 0 && b.isOn(FlagOf("N2")) || !b.isOn("N1") {
@@ -258,7 +258,7 @@ func TestReboot_EndsWhenOff(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, pairConfig(time.Second))
-			b.fault(t, fault)
+			b.sim.Fault(t, fault)
 			n2, rest := b.pacemakerOn(t, "N2", NoPair), ""
 			n2.agent.Detach = func(input string) error { rest = input; return nil }
 			began := time.Now()

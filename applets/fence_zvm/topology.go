@@ -6,7 +6,6 @@
 package zvm
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,8 +13,13 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/platform"
+)
+
+var (
+	// ErrMembers means that a fence device cannot prove that a guest is off.
+	ErrMembers = errors.New("the fence device does not name all members of the SSI cluster")
+	// ErrUndeclared means that neither z/VM nor the option all_systems says which systems can run a guest.
+	ErrUndeclared = errors.New("SSI_Query does not say whether z/VM is a member of an SSI cluster")
 )
 
 // Unreachable selects how to treat an SSI member that does not answer.
@@ -93,30 +97,6 @@ type Topology struct {
 
 	// silent has the fault of each address that did not answer.
 	silent []*agentproto.FaultError
-}
-
-// QueryTopology asks each address of a fence device, whose options are in stdin as the agent would read them. connect
-// limits the time to make each connection. An error means that the options are bad, that a server has refused, or
-// that none has answered.
-func (a *Agent) QueryTopology(
-	ctx context.Context, env platform.Env, stdin []byte, connect time.Duration,
-) (Topology, error) {
-	r, err := a.request(env, stdin)
-	if err == nil {
-		err = r.check(ctx, env)
-	}
-	if err != nil {
-		return Topology{}, err
-	}
-	return r.topology(ctx, env, connect)
-}
-
-// topology is QueryTopology for options that are checked.
-func (r *request) topology(ctx context.Context, env platform.Env, connect time.Duration) (Topology, error) {
-	r.lookUp(ctx, env)
-	d := r.device(env, &agentproto.Log{}) // It stays silent at level 0.
-	d.limitConnect(connect)
-	return d.queryTopology(ctx, d.login)
 }
 
 // limitConnect keeps a member that is down, and so never refuses a connection, from using up the caller's time.
@@ -197,27 +177,4 @@ func (d *device) report(c Topology, warnOfGaps bool) error {
 		d.log.Warn(unnamedMembers(c.SSI) + "; the device works only while the others stay down")
 	}
 	return nil
-}
-
-// Provable returns why the listener's device could not prove now that a guest is off, or nil.
-// Ask it before a guest is switched off for an event: the fencing that follows needs that proof.
-func (l *Listener) Provable(ctx context.Context) error {
-	if l.standalone.Load() { // A single system outside any SSI cluster has no gap.
-		return nil
-	}
-	r, err := l.Agent.request(l.Env, l.Options)
-	if err == nil {
-		err = r.check(ctx, l.Env)
-	}
-	if err != nil {
-		return err
-	}
-	var c Topology
-	// Guard runs the query only if it is safe to send the password, and with UrgeReport it does not wait for that. All
-	// clients of a device have the same user and password, so the first one represents them.
-	err = l.Guard(ctx, r.clients(l.Env, nil)[0], api.UrgeReport, func() (err error) {
-		c, err = r.topology(ctx, l.Env, silentAfter)
-		return err
-	})
-	return cmp.Or(err, c.Gap)
 }

@@ -8,7 +8,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
 )
 
@@ -41,42 +40,6 @@ func TestAgent_MemberAway(t *testing.T) {
 	runCalls(t, calls)
 }
 
-// TestListen_MemberAway: events go on while a member is down. A guest that has failed is
-// switched off early only if it can still be fenced afterwards.
-func TestListen_MemberAway(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		cfg := zvmtest.Config("CNODE1")
-		s := &cfg.Systems[0]
-		s.Members = append(s.Members, s.Members[0])
-		s.Members[1].Name, s.Members[1].State = "ZVM2", zvmsim.MemberDown
-		b := newBench(t, cfg)
-		if b.listen(t, manualStdin).expect(t, time.Second) == 0 {
-			t.Error("no subscription, although the member without an address is down")
-		}
-		for _, tc := range []struct {
-			ip       string
-			state    zvmsim.MemberState
-			provable bool
-		}{
-			{"ZVM1,ZVM2", zvmsim.MemberUp, true},
-			{"ZVM1,ZVM2", zvmsim.MemberDown, true},
-			{"ZVM1,ZVM2", zvmsim.MemberNoService, false},
-			{"ZVM1,ZVM2", zvmsim.MemberCrashed, false},
-			{"ZVM1", zvmsim.MemberDown, true},
-			{"ZVM1", zvmsim.MemberUp, false},
-			{"down", zvmsim.MemberUp, false},
-		} {
-			b.sim.Do(zvmsim.SetMember{Member: "ZVM2", State: tc.state})
-			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + "ipaddr=" + tc.ip + "\n")}
-			l.Guard = new(heard).guard
-			if err := l.Provable(t.Context()); (err == nil) != tc.provable {
-				t.Errorf("%s with ZVM2 %v: %v", tc.ip, tc.state, err)
-			}
-		}
-	})
-}
-
 // TestAgent_Topology: what monitor and the lists say about systems that are silent, or have no address.
 func TestAgent_Topology(t *testing.T) {
 	const noSSI = "function=SSI_Query,do=code,rc=100,rs=16"
@@ -104,15 +67,15 @@ func TestQueryTopology(t *testing.T) {
 		query := func(options string, limit time.Duration) (Topology, error) {
 			ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 			defer cancel()
-			return b.agent.QueryTopology(ctx, b.env.Env, []byte(manualStdin+options), limit)
+			access, err := b.agent.Access(ctx, b.env.Env, []byte(manualStdin+options))
+			if err != nil {
+				return Topology{}, err
+			}
+			return access.Topology(ctx, limit)
 		}
 		for options, want := range map[string]string{"delay=x": "delay", "login=": "login name"} {
 			if _, err := query(options, 0); !strings.Contains(fmt.Sprint(err), want) {
 				t.Errorf("%s: %v", options, err)
-			}
-			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + options)}
-			if err := l.Provable(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
-				t.Errorf("a proof with %s: %v", options, err)
 			}
 		}
 		for options, limit := range map[string]time.Duration{"": time.Second, "login_timeout=1": 0} {
@@ -120,33 +83,9 @@ func TestQueryTopology(t *testing.T) {
 				t.Errorf("with a silent address and the limit %v: %+v, %v", limit, c, err)
 			}
 		}
-		b.fault(t, "function=SSI_Query,do=code,rc=100,rs=16")
+		b.sim.Fault(t, "function=SSI_Query,do=code,rc=100,rs=16")
 		if c, err := query("", 0); err != nil || !c.Forbidden {
 			t.Errorf("without the authority for SSI_Query: %+v, %v", c, err)
 		}
 	})
-}
-
-// TestListen_ProvableAlone: a device with one system that stands alone need not be asked again.
-func TestListen_ProvableAlone(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		ip        string
-		ssi, want bool
-	}{{"ZVM1", false, true}, {"old,ZVM1", false, false}, {"ZVM1", true, false}} {
-		synctest.Test(t, func(t *testing.T) {
-			cfg := zvmtest.Config("CNODE1")
-			if s := &cfg.Systems[0]; tc.ssi {
-				s.Members = append(s.Members, s.Members[0])
-				s.Members[1].Name, s.Members[1].State = "ZVM2", zvmsim.MemberDown
-			}
-			b := newBench(t, cfg)
-			h := b.listen(t, manualStdin+"ip="+tc.ip)
-			h.expect(t, 5*time.Second)
-			b.fault(t, "function=Check_Authentication,do=drop")
-			if err := h.last.Provable(t.Context()); (err == nil) != tc.want {
-				t.Errorf("%+v: %v", tc, err)
-			}
-		})
-	}
 }

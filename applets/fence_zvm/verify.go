@@ -21,7 +21,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // verification is the state of this stage. A guest that was seen on and forced off needs no questions.
@@ -165,7 +165,7 @@ func (c *Core) listExistenceQuestions(first int) {
 // failMissing ends the operation because there is no such guest.
 func (c *Core) failMissing() {
 	c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown,
-		Detail: "z/VM " + string(api.CauseNoGuest) + " " + c.plan.Guest +
+		Detail: "z/VM " + string(fence.CauseNoGuest) + " " + c.plan.Guest +
 			": refusing to report it as fenced; correct its name (port or plug) in the fence device"})
 }
 

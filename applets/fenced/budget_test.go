@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/clustersim"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // site is a cluster whose nodes share one fence device, with one user.
@@ -90,12 +91,12 @@ func (g *guest) login(urge api.LoginUrge, ended func(method.Ended)) (kill func()
 	l := fencing.Login{ID: len(g.turns) + 1, PasswordID: s.configured, ConfigVersion: 1, Servers: "vm"}
 	g.busy++
 	g.turns[l.ID] = func(ok bool) {
-		verdict, end := api.VerdictUnknown, method.Ended{Exit: 1, Detail: string(api.CauseBadPassword)}
+		verdict, end := api.VerdictUnknown, method.Ended{Exit: 1, Detail: string(fence.CauseBadPassword)}
 		switch {
 		case !ok: // The text says why.
 			end.Failure = method.CannotExec
 		case s.away:
-			end.Detail = string(api.CauseConnectionRefused)
+			end.Detail = string(fence.CauseConnectionRefused)
 		case l.PasswordID == s.accepted:
 			verdict, end, s.wrong = api.VerdictAccepted, method.Ended{}, 0
 			g.logins++

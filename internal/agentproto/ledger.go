@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
@@ -29,7 +29,7 @@ const (
 	// OpenOff is the option by which fenced says for how many seconds the "off" of another node may still be executed.
 	OpenOff = "open_off"
 	// HoldLimit bounds the wait for open requests, to which other agents may keep adding. Our choice: it is longer
-	// than an exchange of 60 s and api.RequestLifetime together.
+	// than an exchange of 60 s and fence.RequestLifetime together.
 	HoldLimit = 2 * time.Minute
 	// holdPoll is how often an agent looks whether the open requests have ended. Our choice.
 	holdPoll = 250 * time.Millisecond
@@ -38,7 +38,7 @@ const (
 )
 
 // ErrOnDeferred means that a reboot has left the guest off, and that another run will switch it on.
-var ErrOnDeferred = errors.New(string(api.CauseOnDeferred) + ", so that the recovery need not wait for that")
+var ErrOnDeferred = errors.New(string(fence.CauseOnDeferred) + ", so that the recovery need not wait for that")
 
 // Ledger knows the open power requests: those that were sent and may still be executed. It is safe for concurrent use.
 type Ledger struct {
@@ -80,16 +80,16 @@ func requestKey(action, guest string) string { return action + "," + url.QueryEs
 
 // Begin records a request before it is sent. action is Off or On, and limit is how long the agent will wait for the
 // answer. Call end after that wait, with true if the fate of the request is unknown. Such a request stays open for
-// api.RequestLifetime more. If the agent is killed and never calls end, it stays open for that long after limit.
+// fence.RequestLifetime more. If the agent is killed and never calls end, it stays open for that long after limit.
 func (l *Ledger) Begin(action, guest string, limit time.Duration) (end func(open bool)) {
 	r := &openRequest{key: requestKey(action, guest)}
 	if l.files != nil {
 		r.link = path.Join(ledgerDir, r.key+rand.Text())
 	}
-	l.record(r, limit+api.RequestLifetime)
+	l.record(r, limit+fence.RequestLifetime)
 	return func(open bool) {
 		if open {
-			l.record(r, api.RequestLifetime)
+			l.record(r, fence.RequestLifetime)
 		} else {
 			l.record(r, 0)
 		}

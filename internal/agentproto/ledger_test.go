@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -30,18 +30,18 @@ func TestLedger(t *testing.T) {
 		}
 	}
 	end := first.Begin(agentproto.Off, guest, limit)
-	expect("under way, or its agent was killed", limit+api.RequestLifetime)
+	expect("under way, or its agent was killed", limit+fence.RequestLifetime)
 	end(false)
 	expect("answered", 0)
 	first.Begin(agentproto.Off, guest, limit)(true)
 	first.Begin(agentproto.Off, guest, limit)(false)
-	expect("given up, whatever becomes of the next", api.RequestLifetime)
+	expect("given up, whatever becomes of the next", fence.RequestLifetime)
 
 	var log agentproto.Log
 	if err := next.AwaitOn(t.Context(), env.Clock, &log, guest, true); !errors.Is(err, agentproto.ErrOnDeferred) {
 		t.Errorf("with defer_on: %v", err)
 	}
-	_ = env.Clock.Sleep(t.Context(), api.RequestLifetime)
+	_ = env.Clock.Sleep(t.Context(), fence.RequestLifetime)
 	expect("expired", 0)
 	if links, _ := env.FS.ReadDir("/run/haobox/fence-requests"); len(links) > 0 {
 		t.Errorf("%d links are left", len(links))

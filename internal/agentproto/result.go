@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // Exit statuses of an agent. Callers know no others.
@@ -55,7 +55,7 @@ func (f Fault) String() string {
 	case StatusUnknown:
 		return "Failed: Unable to obtain correct plug status or plug is not available"
 	case PrivilegesMissing:
-		return "Failed: " + string(api.CausePrivileges)
+		return "Failed: " + string(fence.CausePrivileges)
 	}
 	return "Failed: Generic error"
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // Incident is one cause with all problems that follow from it.
@@ -400,15 +401,15 @@ func (f Facts) fenceFault(node string) *FenceFault {
 	switch {
 	case a.Outcome == api.OutcomeDenied:
 		fault.Reason = FaultAuthority
-	case api.PasswordRefused(a.Detail):
+	case fence.PasswordRefused(a.Detail):
 		fault.Reason = FaultPassword
-	case api.CauseUntrusted.In(a.Detail):
+	case fence.CauseUntrusted.In(a.Detail):
 		fault.Reason = FaultCertificate
-	case api.CauseExpired.In(a.Detail):
+	case fence.CauseExpired.In(a.Detail):
 		fault.Reason = FaultExpired
-	case api.CauseConnectionRefused.In(a.Detail):
+	case fence.CauseConnectionRefused.In(a.Detail):
 		fault.Reason = FaultRefused
-	case api.Unreachable(a.Detail):
+	case fence.Unreachable(a.Detail):
 		fault.Reason = FaultUnreachable
 	}
 	return fault

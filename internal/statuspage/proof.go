@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // The kinds of problems with the proof of fencing. Their object is a node.
@@ -138,9 +139,9 @@ func broken(s api.ProofStatus) api.Problem {
 	switch {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
-	case api.PasswordRefused(why):
+	case fence.PasswordRefused(why):
 		refuses := "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED)"
-		if api.CauseLogonRefused.In(why) {
+		if fence.CauseLogonRefused.In(why) {
 			refuses = "the HMC refuses the password"
 		}
 		why = refuses + ", so it is no longer sent"

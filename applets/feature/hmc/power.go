@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/agentproto"
+	"github.com/haobox/haobox/internal/agentproto/permit"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
@@ -195,7 +196,7 @@ func (s *session) change(ctx context.Context, p partition, op operation) (partit
 			if op.stops {
 				// fenced confirms that the node still has to be fenced. That wait does not count toward the limit.
 				asked := clock.Now()
-				if fault := agentproto.AwaitPermit(ctx, s.env); fault != nil {
+				if fault := permit.Await(ctx, s.env); fault != nil {
 					return p, fault
 				}
 				deadline = deadline.Add(clock.Now().Sub(asked))

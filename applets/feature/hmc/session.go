@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -40,7 +40,7 @@ var (
 	// errNoAnswer means that the HMC may have received a request, and done the work.
 	errNoAnswer = errors.New("no answer")
 	// errRefused means that the HMC does not accept the user or the password.
-	errRefused = errors.New(string(api.CauseLogonRefused))
+	errRefused = errors.New(string(fence.CauseLogonRefused))
 )
 
 // passwordAdvice follows an error about a password.

@@ -24,6 +24,7 @@ import (
 	rpc "github.com/digitalocean/go-libvirt"
 
 	"github.com/haobox/haobox/internal/agentproto"
+	"github.com/haobox/haobox/internal/agentproto/permit"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -105,7 +106,7 @@ func (r request) guest(conns []*Conn, plug string) *guest {
 	g := &guest{
 		plug: plug, clock: r.env.Clock, log: r.log,
 		missingAsOff: r.values.Bool("missing_as_off") && r.values.Text("verify_plug") == "",
-		awaitPermit:  func(ctx context.Context) *agentproto.FaultError { return agentproto.AwaitPermit(ctx, r.env) },
+		awaitPermit:  func(ctx context.Context) *agentproto.FaultError { return permit.Await(ctx, r.env) },
 	}
 	for _, c := range conns {
 		g.hosts = append(g.hosts, c)

@@ -81,7 +81,7 @@ type guest struct {
 	log          *agentproto.Log
 	// ledger is set for a power action.
 	ledger *agentproto.Ledger
-	// awaitPermit is agentproto.AwaitPermit.
+	// awaitPermit is permit.Await.
 	awaitPermit func(context.Context) *agentproto.FaultError
 
 	// destroyed says that this run has ended the guest. A transient guest leaves no other trace of that.

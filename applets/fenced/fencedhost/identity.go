@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/guestwatch"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -214,7 +215,7 @@ func (w *identityWatch) ask(ctx context.Context, device config.FenceOptions) (re
 		switch {
 		case fault == nil:
 			return api.VerdictAccepted
-		case api.PasswordRefused(fault.Error()):
+		case fence.PasswordRefused(fault.Error()):
 			return api.VerdictRefused
 		}
 		return api.VerdictUnknown

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // reachLimit bounds the connection that shows whether a device is there. Ours: ARP gives up after 3 s.
@@ -43,10 +44,10 @@ func (r Runner) verdictOf(ctx context.Context, s method.Start, ev method.Ended) 
 		return api.VerdictUnknown
 	case s.Answered(ev):
 		return api.VerdictAccepted
-	case api.PasswordRefused(ev.Detail):
+	case fence.PasswordRefused(ev.Detail):
 		return api.VerdictRefused
 	// PasswordID is "" for our own agents, and for an agent that sends no password.
-	case PasswordID(s) == "", api.Unreachable(ev.Detail), isUrgent && !api.MayBeLogin(ev.Detail):
+	case PasswordID(s) == "", fence.Unreachable(ev.Detail), isUrgent && !fence.MayBeLogin(ev.Detail):
 		return api.VerdictUnknown
 	}
 	address, sure := r.addressOf(ctx, s)

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // Forever as a delay means that it never ends by time. It is -1 in the options -f and -j of fenced.
@@ -168,7 +168,7 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 }
 
 // lateOffLimit is how long after an attempt that ran out of time the node may still be switched off.
-func (c Config) lateOffLimit() time.Duration { return api.RequestLifetime + c.Tolerance }
+func (c Config) lateOffLimit() time.Duration { return fence.RequestLifetime + c.Tolerance }
 
 func (c Config) withDefaults() Config {
 	if c.OverrideTime <= 0 {

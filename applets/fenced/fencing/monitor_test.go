@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // These tests are about routine proofs, by which the daemons monitor the fence devices. A fault must show soon, but
@@ -29,7 +30,7 @@ func routine(p *api.Proof) { p.Routine = true }
 // failingForGood is a failure that only an administrator can end.
 func failingForGood(p *api.Proof) {
 	failing(p)
-	p.Answers[0].Detail = string(api.CauseNoGuest)
+	p.Answers[0].Detail = string(fence.CauseNoGuest)
 }
 
 // withBackup adds a second method, whose device has an outcome.

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // Fencing is proven before it is needed. The node that would fence a member asks that member's fence devices for its
@@ -371,7 +372,7 @@ func (pv *prover) holdFailure(p *api.Proof, old api.Proof) bool {
 	if failure == nil || !pv.workedBefore(*p, old) {
 		return false
 	}
-	if p.CalledOff != nil || api.Lasting(failure.Detail) {
+	if p.CalledOff != nil || fence.Lasting(failure.Detail) {
 		return false // Such a failure does not pass by itself.
 	}
 	if doubted {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // cutOff takes a node out of the ring, and lets its core find itself alone.
@@ -254,7 +255,7 @@ func TestLimits_FollowTheTolerance(t *testing.T) {
 	r.pause(time.Hour)
 	r.wait(tolerance)
 	r.wantNodes(1, "member member victim")
-	r.wait(api.RequestLifetime)
+	r.wait(fence.RequestLifetime)
 	r.wantNodes(1, "member member member")
 
 	r = begin()

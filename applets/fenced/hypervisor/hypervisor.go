@@ -19,12 +19,12 @@ import (
 	"path"
 	"slices"
 
-	zvm "github.com/haobox/haobox/applets/fence_zvm"
+	zvmdriver "github.com/haobox/haobox/applets/fence_zvm/driver"
 	"github.com/haobox/haobox/applets/fenced/guestwatch"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 )
 
-var drivers = []driver.Driver{zvm.Driver{}}
+var drivers = []driver.Driver{zvmdriver.Driver{}}
 
 // Add adds the drivers of a feature. It must come before any other call.
 func Add(more ...driver.Driver) { drivers = append(drivers, more...) }

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // methods is a configuration whose node has a method for each text. A text is the attributes of
@@ -37,11 +38,11 @@ func methods(t *testing.T, texts ...string) *config.Config {
 // TestAttempt: what a fence daemon asks for, which agents run, and whether it hears that the node is off.
 func TestAttempt(t *testing.T) {
 	t.Parallel()
+	deferred := Ended{Detail: string(fence.CauseOnDeferred)}
 	var (
 		fence, early, on = fencing.Fence{}, fencing.Fence{Early: true}, fencing.Fence{Early: true, SwitchOn: true}
 		look, earlyLook  = fencing.Fence{StatusOnly: true}, fencing.Fence{Early: true, StatusOnly: true}
 		works, off       = Ended{}, Ended{Exit: 2}
-		deferred         = Ended{Detail: string(api.CauseOnDeferred)}
 	)
 	type texts = []string
 	for _, tc := range []struct {

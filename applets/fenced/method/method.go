@@ -54,6 +54,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // Limits of fenced(8).
@@ -701,7 +702,7 @@ func (r *Run) recordResult(now time.Time, st step, code api.FenceCode, detail st
 			return r.proceed(now)
 		}
 		r.addEntry(e)
-		if r.defersOn(st) && api.CauseOnDeferred.In(detail) {
+		if r.defersOn(st) && fence.CauseOnDeferred.In(detail) {
 			// The agent has only switched the node off, so the run gets a step that switches it on.
 			st.action, st.expect = "on", maySucceed
 			r.methods[r.current] = append(steps, st)

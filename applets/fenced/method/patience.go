@@ -3,7 +3,7 @@ package method
 import (
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // A fence device that has missed a time limit may only be slow, so it gets longer limits the next time. With fixed
@@ -31,17 +31,17 @@ type Patience map[string]int
 func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	doubled := 2 * max(s.LimitFactor, 1)
 	// Either the agent was killed at its limit, or its message says that one of its own limits has run out.
-	missedLimit := ev.Failure == TimedOut || api.TooSlow(ev.Detail)
+	missedLimit := ev.Failure == TimedOut || fence.TooSlow(ev.Detail)
 	switch worked := s.Answered(ev); {
 	case ev.Failure != ExitedItself && ev.Failure != TimedOut:
 		return // The device was not asked, or had no chance to answer.
-	case api.CauseOneAddress.In(ev.Detail):
+	case fence.CauseOneAddress.In(ev.Detail):
 		return // The other addresses answer in time. Longer limits would only make a fencing wait for this one.
 	case worked && took >= slowRun:
 		return // It may have needed the longer limits.
 	case !worked && missedLimit:
 		p[s.Device] = min(doubled, maxFactor)
-	case took < slowRun, api.CauseConnectionRefused.In(ev.Detail):
+	case took < slowRun, fence.CauseConnectionRefused.In(ev.Detail):
 		delete(p, s.Device)
 	case s.Probe:
 		return // Fencing is about to begin, and its first attempt would wait twice as long for a device that is gone.

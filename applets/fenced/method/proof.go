@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // This file turns the results of fence agents into a "proof", which records whether each fence device of a node works.
@@ -21,7 +22,7 @@ func wrongMachine(conf *config.Config, d config.Device) string {
 	const off = "the device reports the node as off, but it is running: "
 	if plug := GuestOf(conf, d).Plug; plug != "" && conf.FenceAgent(d).UnknownIsOff {
 		return fmt.Sprintf("%sz/VM %s %s that is logged on; correct the port of the device",
-			off, api.CauseNoGuest, plug)
+			off, fence.CauseNoGuest, plug)
 	}
 	return off + "its port names another machine, or the node is not unfenced"
 }
@@ -55,7 +56,7 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 		switch {
 		case e.Code == api.CodeSuccess, ofSuccessfulMethod:
 			a.Outcome = api.OutcomeWorks
-		case api.CausePrivileges.In(e.Detail):
+		case fence.CausePrivileges.In(e.Detail):
 			a.Outcome = api.OutcomeDenied
 		}
 	})

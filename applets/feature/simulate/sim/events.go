@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	zvm "github.com/haobox/haobox/applets/fence_zvm"
+	zvmdriver "github.com/haobox/haobox/applets/fence_zvm/driver"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/rgmanager/state"
@@ -160,7 +160,7 @@ func (h *host) diesWithLateEvent() {
 
 func (h *host) diesWithBrokenSubscription() {
 	if d := h.w.anyHost().fenced; d != nil {
-		d.deafUntil = h.w.sim.Now() + h.w.noteFaultDuration(h.w.upTo(zvm.HeartbeatEvery))
+		d.deafUntil = h.w.sim.Now() + h.w.noteFaultDuration(h.w.upTo(zvmdriver.HeartbeatEvery))
 	}
 	h.dies()
 }

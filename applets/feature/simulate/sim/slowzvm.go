@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
-	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // slowOrders are the faults of zvmsim with which z/VM executes an order late. With stall-id the connection waits, with
@@ -24,7 +24,7 @@ func (s *story) slowZVM() {
 		w.faults++
 		// The delay stays below RequestLifetime, the time for which fenced allows that an order may still act.
 		s.addFault(fmt.Sprintf("function=Image_Deactivate,do=%s,delay=%v",
-			slowOrders[w.rng.IntN(len(slowOrders))], w.between(3*time.Second, api.RequestLifetime-time.Second)))
+			slowOrders[w.rng.IntN(len(slowOrders))], w.between(3*time.Second, fence.RequestLifetime-time.Second)))
 		victim := w.anyHost()
 		boots, orders := victim.bootCount, len(w.fences.orders)
 		victim.off("it halts")           // Its guest stays logged on.
@@ -34,8 +34,8 @@ func (s *story) slowZVM() {
 		}
 		s.advance(time.Minute)
 		s.await("back by itself", 5*time.Minute, s.fencingProblem)
-		s.advance(2 * api.RequestLifetime) // Any order that is still pending acts within this time.
-		if victim.bootCount != boots+2 {   // The end of a boot counts, and so does the start of the next.
+		s.advance(2 * fence.RequestLifetime) // Any order that is still pending acts within this time.
+		if victim.bootCount != boots+2 {     // The end of a boot counts, and so does the start of the next.
 			w.violation("next boot", "an order for an earlier boot has switched %s off again", victim.name)
 		}
 		w.count("slow fencings")

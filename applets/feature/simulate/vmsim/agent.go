@@ -24,7 +24,7 @@ type Machine interface {
 
 // Caller is what an agent knows of the program that has started it. The zero value permits everything.
 type Caller struct {
-	// AskPermit stands in for agentproto.AwaitPermit, and calls answer with the decision of fenced. It may be nil.
+	// AskPermit stands in for permit.Await, and calls answer with the decision of fenced. It may be nil.
 	AskPermit func(won bool, answer func(granted bool))
 	// Ordering is called for each order that goes out after a permit. It must be set if AskPermit is.
 	Ordering func()

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/applets/applet"
 	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/internal/agentline"
+	"github.com/haobox/haobox/internal/agentproto/permit"
 	"github.com/haobox/haobox/internal/util/version"
 	"github.com/haobox/haobox/platform"
 )
@@ -21,8 +22,11 @@ func agent(name, summary string) applet.Applet {
 	return applet.Applet{
 		Name: name, Section: 8, Class: applet.Agent, Summary: summary,
 		Run: func(ctx context.Context, env platform.Env, args []string) error {
-			a := zvm.Agent{Name: name, CalledAs: args[0], Version: version.String(), Dial: zvm.Dial}
-			connectToCluster(&a)
+			a := zvm.Agent{
+				Name: name, CalledAs: args[0], Version: version.String(), Dial: zvm.Dial,
+				AwaitPermit: permit.AwaitInRace,
+			}
+			connectToCluster(&a, env.FS)
 			return agentline.Run(ctx, env, zvm.Options(name), args, a.Run)
 		},
 	}

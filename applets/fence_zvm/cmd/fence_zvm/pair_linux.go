@@ -5,6 +5,8 @@ import (
 	"time"
 
 	zvm "github.com/haobox/haobox/applets/fence_zvm"
+	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -13,8 +15,10 @@ import (
 const pairLimit = time.Second
 
 // connectToCluster lets a z/VM agent under Pacemaker see a split, and outlive its run.
-func connectToCluster(a *zvm.Agent) {
-	a.Pair = corosyncPair
+func connectToCluster(a *zvm.Agent, files platform.FS) {
+	a.Pair = func(ctx context.Context) (zvm.Pair, string) {
+		return corosyncPair(ctx), machineid.Read(files).ZVMGuest()
+	}
 	a.Detach = func(input string) error { return proc.StartSelf(a.Name, input) }
 }
 

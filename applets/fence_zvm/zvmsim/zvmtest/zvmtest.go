@@ -12,6 +12,7 @@ import (
 	"errors"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -102,6 +103,22 @@ func (s *Sim) State(guest string) zvmsim.State {
 // user ID of the caller, which z/VM knows on an IUCV connection. With "", the connection is like one over TCP.
 func (s *Sim) Dialer(member, peer string) smapi.Dialer { return dialer{s, member, peer} }
 
+// DialerAt is Dialer for TCP. The host is a member, or "down", which has no route, or "mute", which never answers.
+func (s *Sim) DialerAt(host string) smapi.Dialer {
+	switch host {
+	case "down":
+		return smapi.DialFunc(func(context.Context) (smapi.Conn, error) {
+			return nil, errors.New("no route to host")
+		})
+	case "mute":
+		return smapi.DialFunc(func(ctx context.Context) (smapi.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		})
+	}
+	return s.Dialer(host, "")
+}
+
 type dialer struct {
 	sim          *Sim
 	member, peer string
@@ -127,4 +144,34 @@ func (d dialer) Dial(ctx context.Context) (smapi.Conn, error) {
 	// The client notices a failure of Serve as a closed connection.
 	d.sim.wg.Go(func() { _ = session.Serve(d.sim.ctx, server) })
 	return client, nil
+}
+
+// Fault adds a fault, in the form of [zvmsim.ParseFault].
+func (s *Sim) Fault(t testing.TB, text string) {
+	t.Helper()
+	f, err := zvmsim.ParseFault(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.Do(zvmsim.AddFault{Fault: f})
+}
+
+// Requests counts the calls of a function, or all calls.
+func (s *Sim) Requests(function string) (n int) {
+	for _, a := range s.Actions() {
+		if call, is := a.(zvmsim.Audit); is && strings.HasSuffix(call.Function, function) {
+			n++
+		}
+	}
+	return n
+}
+
+// TwoMembers is Config for an SSI cluster of ZVM1 and ZVM2, with the guests CNODE1 and CNODE2.
+// TwoMembers is an SSI cluster whose first member runs both guests.
+func TwoMembers() zvmsim.Config {
+	cfg := Config("CNODE1", "CNODE2")
+	s := &cfg.Systems[0]
+	s.Members = append(s.Members, s.Members[0])
+	s.Members[1].Name = "ZVM2"
+	return cfg
 }

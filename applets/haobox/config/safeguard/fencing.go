@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -59,7 +60,7 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candid
 			}
 			fault := tryNode(ctx, checker, conf, &node)
 			switch {
-			case api.CauseOneAddress.In(fault): // A new password must not have to wait until all systems are up.
+			case fence.CauseOneAddress.In(fault): // A new password must not have to wait until all systems are up.
 				warnings = append(warnings, fault)
 			case fault != "" && member:
 				return []string{fault}, warnings

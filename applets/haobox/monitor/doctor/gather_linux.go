@@ -24,7 +24,7 @@ import (
 	"sync"
 	"time"
 
-	zvm "github.com/haobox/haobox/applets/fence_zvm"
+	zvmdriver "github.com/haobox/haobox/applets/fence_zvm/driver"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fenced/fenceexec"
 	"github.com/haobox/haobox/applets/fenced/hypervisor"
@@ -639,7 +639,7 @@ func (e examiner) diskLinks(ctx context.Context, f *Facts) (answer, error) {
 	if found[0].Type != "dasd" || f.Guest == "" { // Only a DASD of a z/VM guest has links.
 		return nil, nil
 	}
-	client, guests, err := zvm.FirstClient(ctx, e.env, f.Conf)
+	client, guests, err := zvmdriver.FirstClient(ctx, e.env, f.Conf)
 	if client == nil { // Without an error, cluster.conf has no fence device for z/VM.
 		return nil, err
 	}

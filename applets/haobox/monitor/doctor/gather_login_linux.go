@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fenced/ondemand"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // asker asks one of the doctor's questions, which gather the facts for its checks. It does not write to the Facts that
@@ -33,7 +34,7 @@ func (l *firstLogin) first(ask asker) asker {
 			store(&found)
 		}
 		l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
-			return api.PasswordRefused(m.Reason())
+			return fence.PasswordRefused(m.Reason())
 		})
 		// The check is skipped or stopped while fenced has to fence a node. Then ask fenced what it knows.
 		incomplete := found.Fencing == nil || found.FencingStopped != ""
@@ -50,7 +51,7 @@ func (l *firstLogin) knownAsRefused(ctx context.Context) bool {
 	proofs, _ := l.fenced.Proofs(context.WithoutCancel(ctx)) // Without fenced, nothing is known.
 	return slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
 		return s.Proof != nil && slices.ContainsFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
-			return api.PasswordRefused(a.Detail)
+			return fence.PasswordRefused(a.Detail)
 		})
 	})
 }

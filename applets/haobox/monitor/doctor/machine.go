@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/severity"
@@ -98,31 +99,31 @@ func checkKernel(f *Facts, r *report) string {
 
 // remedies are what to do about the failures of fence agents. The first that fits counts.
 var remedies = []struct {
-	cause api.FenceCause
+	cause fence.Cause
 	fix   string
 }{
-	{api.CauseBadPassword, api.PasswordRemedy},
-	{api.CausePasswordExpired,
+	{fence.CauseBadPassword, api.PasswordRemedy},
+	{fence.CausePasswordExpired,
 		"give the z/VM user a new password that does not expire (NOINTERVAL in RACF), then " + api.PasswordRemedy},
-	{api.CauseLogonRefused, api.PasswordRemedy},
-	{api.CauseSecurityManagerDenies,
+	{fence.CauseLogonRefused, api.PasswordRemedy},
+	{fence.CauseSecurityManagerDenies,
 		"have the administrator of RACF (or another security manager) permit the user of the fence device to call " +
 			"SMAPI for this guest"},
-	{api.CauseSecurityManagerFailed, "look at the console of RACF (or another security manager) on z/VM"},
-	{api.CausePasswordCheckFailed, "look at the console of RACF (or another security manager) on z/VM"},
-	{api.CauseNotInAuthList,
+	{fence.CauseSecurityManagerFailed, "look at the console of RACF (or another security manager) on z/VM"},
+	{fence.CausePasswordCheckFailed, "look at the console of RACF (or another security manager) on z/VM"},
+	{fence.CauseNotInAuthList,
 		"add the user of the fence device to VSMWORK1 AUTHLIST on z/VM: fence_zvmip(8), AUTHORISATION"},
-	{api.CauseNoTLS, `give the fence device the TLS port of z/VM as ipport, or disable_ssl="1"`},
-	{api.CauseSystemsUndeclared,
+	{fence.CauseNoTLS, `give the fence device the TLS port of z/VM as ipport, or disable_ssl="1"`},
+	{fence.CauseSystemsUndeclared,
 		`give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
-	{api.CauseNoGuest, correctPort + ": it is the name of the guest"},
-	{api.CauseExpired, api.ExpiredRemedy("DEVICE")},
-	{api.CauseCertificate, api.TrustRemedy("DEVICE")},
-	{api.CauseConnectionRefused,
+	{fence.CauseNoGuest, correctPort + ": it is the name of the guest"},
+	{fence.CauseExpired, api.ExpiredRemedy("DEVICE")},
+	{fence.CauseCertificate, api.TrustRemedy("DEVICE")},
+	{fence.CauseConnectionRefused,
 		"start SMAPI on z/VM (XAUTOLOG VSMGUARD), or correct ipaddr and ipport of the fence device"},
-	{api.CauseTimeout,
+	{fence.CauseTimeout,
 		"look at the SMAPI servers on z/VM (VSMREQIN, VSMREQIU, VSMWORK1); XAUTOLOG VSMGUARD starts them"},
-	{api.CauseNoSuchFile, "install the fence agent"},
+	{fence.CauseNoSuchFile, "install the fence agent"},
 }
 
 // correctPort is the remedy for a fence device that controls another machine than its node.

@@ -1,7 +1,7 @@
 // This file has what "haobox doctor" checks of z/VM. SMAPI is z/VM's management API, through which guests are fenced.
 // The agent fence_zvm reaches it over IUCV, which connects the guests of one system, and fence_zvmip over TCP.
 
-package zvm
+package zvmdriver
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
@@ -32,7 +33,7 @@ func (Driver) Checks() []driver.Check {
 func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
 	guest := machineid.Read(env.FS).ZVMGuest()
 	if guest == "" {
-		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == IUCV } // IUCV is fence_zvm.
+		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == zvm.IUCV } // IUCV is fence_zvm.
 		if n.Conf != nil && slices.ContainsFunc(n.Conf.FenceDevices, needsIUCV) {
 			f.Add(severity.Problem, "fence_zvm needs IUCV, and this machine is not a z/VM guest",
 				"use fence_zvmip, which reaches z/VM over TCP")

@@ -2,7 +2,7 @@
 // told while a guest moves; each report expires, so it is repeated until the move ends. The watcher also asks whether
 // a guest has moved recently. A logoff event may then only mean that the old member has removed its copy of the guest.
 
-package zvm
+package zvmdriver
 
 import (
 	"sync"

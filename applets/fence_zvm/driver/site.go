@@ -2,7 +2,7 @@
 // first connection to z/VM. SMAPI is z/VM's management API. An SSI cluster is several z/VM systems between which a
 // guest can move.
 
-package zvm
+package zvmdriver
 
 import (
 	"context"
@@ -17,6 +17,7 @@ import (
 	"strings"
 	"time"
 
+	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
@@ -39,7 +40,7 @@ const (
 func (Driver) Agents() []driver.Agent {
 	instance := []driver.Field{{Option: "port", Label: "Guest Name", Required: true, Help: "The node's z/VM user ID."}}
 	return []driver.Agent{{
-		Name: IP, Options: Options(IP), Title: "IBM z/VM over TCP/IP", InstanceForm: instance,
+		Name: zvm.IP, Options: zvm.Options(zvm.IP), Title: "IBM z/VM over TCP/IP", InstanceForm: instance,
 		DeviceForm: []driver.Field{
 			{Option: "ipaddr", Label: "SMAPI Host", Required: true},
 			{Option: "login", Label: "SMAPI User", Required: true, Help: "As in VSMWORK1 AUTHLIST."},
@@ -57,7 +58,7 @@ func (Driver) Agents() []driver.Agent {
 			{Name: "ca", Option: "ssl_ca", Usage: "verify z/VM's certificate with the CA certificates in `FILE`"},
 		}},
 	}, {
-		Name: IUCV, Options: Options(IUCV), Title: "IBM z/VM – SMAPI over IUCV", InstanceForm: instance,
+		Name: zvm.IUCV, Options: zvm.Options(zvm.IUCV), Title: "IBM z/VM – SMAPI over IUCV", InstanceForm: instance,
 		DeviceForm: []driver.Field{{Option: "ipaddr", Label: "SMAPI Server Virtual Machine", Required: true}},
 	}}
 }
@@ -65,10 +66,10 @@ func (Driver) Agents() []driver.Agent {
 // Identify asks the first system of a device whether a guest with this machine's user ID is logged on there.
 func (Driver) Identify(ctx context.Context, env platform.Env, device config.FenceOptions) (machineid.Reply, error) {
 	guest := machineid.Read(env.FS).ZVMGuest()
-	if path.Base(device.Get("agent")) != IP || guest == "" {
+	if path.Base(device.Get("agent")) != zvm.IP || guest == "" {
 		return machineid.Reply{}, nil
 	}
-	clients, _, err := (&Agent{Name: IP, Dial: Dial}).Clients(ctx, env, device.Input())
+	clients, _, err := (&zvm.Agent{Name: zvm.IP, Dial: zvm.Dial}).Clients(ctx, env, device.Input())
 	if err != nil {
 		return machineid.Reply{}, err
 	}
@@ -132,7 +133,7 @@ func reachSystem(ctx context.Context, env platform.Env, r driver.Request, host s
 			"and check that --zvm HOST:PORT names its TLS port", host)
 	case errors.Is(err, transport.ErrPlainServer): // Only an answer that is not TLS justifies this advice.
 		also := "; unless the user may call SSI_Query, also add --all-systems, with all SSI members in --zvm"
-		if r.Options.Get(AllSystems) != "" {
+		if r.Options.Get(zvm.AllSystems) != "" {
 			also = ""
 		}
 		return nil, fmt.Errorf("%s does not speak TLS: give its TLS port as --zvm HOST:PORT, "+

@@ -1,4 +1,4 @@
-package zvm
+package zvmdriver
 
 import (
 	"errors"
@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
@@ -31,10 +32,10 @@ func TestExamineGuest(t *testing.T) {
 	const guest = "/proc/sysinfo=LPAR Name: L1\nVM00 Name: N\nVM00 Control Program: z/VM 7.3.0\n"
 	const stop = ";/dev/vmcp=;/sys/firmware/shutdown_actions/on_panic=stop\n"
 	for _, tc := range []struct{ agent, files, want string }{
-		{IUCV, "/proc/sysinfo=", `^problem fence_zvm needs IUCV.* -> use fence_zvmip`},
-		{IP, guest, `^warning there is no /dev/vmcp.* -> modprobe vmcp`},
-		{IP, guest + stop, `^warning after a kernel panic .* ON_PANIC=vmcmd.* watchdog then logs it off`},
-		{IP, guest + stop + ";/sys/kernel/kexec_crash_loaded=1\n", `^ok guest N`},
+		{zvm.IUCV, "/proc/sysinfo=", `^problem fence_zvm needs IUCV.* -> use fence_zvmip`},
+		{zvm.IP, guest, `^warning there is no /dev/vmcp.* -> modprobe vmcp`},
+		{zvm.IP, guest + stop, `^warning after a kernel panic .* ON_PANIC=vmcmd.* watchdog then logs it off`},
+		{zvm.IP, guest + stop + ";/sys/kernel/kexec_crash_loaded=1\n", `^ok guest N`},
 	} {
 		env := platformtest.NewEnv(t)
 		for file := range strings.SplitSeq(tc.files, ";") {
@@ -58,12 +59,12 @@ func TestExamineGuest(t *testing.T) {
 func TestCheckTopologyAndDirectory(t *testing.T) {
 	t.Parallel()
 	oneDown := smapi.SSI{Members: []smapi.SSIMember{{State: "Joined"}, {State: "Down"}}}
-	for want, s := range map[string]Topology{
-		`^warning fence device Z works, but`:                  {Addresses: 2, SSI: oneDown},
-		`^warning .* stay down.* -> name the`:                 {Addresses: 1, SSI: oneDown},
-		`^warning .* -> add SSI_QUERY`:                        {Addresses: 2, Forbidden: true},
-		`^problem fence device Z cannot fence .*: why -> see`: {Gap: errors.New("why")},
-		`^problem .* -> ` + regexp.QuoteMeta(DeclareAdvice):   {Gap: ErrUndeclared, Forbidden: true},
+	for want, s := range map[string]zvm.Topology{
+		`^warning fence device Z works, but`:                    {Addresses: 2, SSI: oneDown},
+		`^warning .* stay down.* -> name the`:                   {Addresses: 1, SSI: oneDown},
+		`^warning .* -> add SSI_QUERY`:                          {Addresses: 2, Forbidden: true},
+		`^problem fence device Z cannot fence .*: why -> see`:   {Gap: errors.New("why")},
+		`^problem .* -> ` + regexp.QuoteMeta(zvm.DeclareAdvice): {Gap: zvm.ErrUndeclared, Forbidden: true},
 	} {
 		expectFinding(t, checkTopology("Z", s), want)
 	}

@@ -2,7 +2,7 @@
 // cluster is a group of z/VM systems, its members, between which guests can move. A fence device should have an
 // address for each member. DirMaint is z/VM's usual directory manager, which knows which guests exist.
 
-package zvm
+package zvmdriver
 
 import (
 	"context"
@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
@@ -34,7 +35,7 @@ const (
 // deviceUse is a z/VM fence device in a method of a node.
 type deviceUse struct {
 	node, device string
-	agent        *Agent
+	agent        *zvm.Agent
 	// input is what the agent reads.
 	input []byte
 }
@@ -50,7 +51,7 @@ func deviceUses(conf *config.Config) iter.Seq[deviceUse] {
 				if conf.FenceAgent(d).Hypervisor != config.ZVM {
 					continue
 				}
-				agent := &Agent{Name: conf.Agent(d), Dial: Dial}
+				agent := &zvm.Agent{Name: conf.Agent(d), Dial: zvm.Dial}
 				device := conf.FenceDevice(d.Name) // It is not nil, because an undefined device has no hypervisor.
 				input := config.FenceArgs(d, *device, n.Name)
 				if !yield(deviceUse{node: n.Name, device: d.Name, agent: agent, input: input}) {
@@ -140,13 +141,17 @@ func checkDirectoryDelay(took time.Duration) (f driver.Findings) {
 func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, err error) {
 	var asked, summaries []string
 	for use := range deviceUses(n.Conf) {
-		addresses, _, _ := use.agent.Names(env, use.input) // If the options are invalid, QueryTopology fails too.
+		addresses, _, _ := use.agent.Names(env, use.input) // If the options are invalid, Access fails too.
 		key := use.device + " " + strings.Join(addresses, ",")
 		if slices.Contains(asked, key) {
 			continue
 		}
 		asked = append(asked, key)
-		s, err := use.agent.QueryTopology(ctx, env, use.input, memberConnectLimit)
+		access, err := use.agent.Access(ctx, env, use.input)
+		if err != nil {
+			continue // The check "fencing" reports invalid options.
+		}
+		s, err := access.Topology(ctx, memberConnectLimit)
 		singleSystem := s.Addresses < 2 && len(s.SSI.Members) == 0 && s.Gap == nil
 		if err != nil || singleSystem {
 			continue // The check "fencing" reports the error, and a single system has no members to check.
@@ -164,13 +169,13 @@ func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.
 
 // checkTopology returns what is wrong with the SSI cluster of a fence device. s.Gap is why the device cannot prove
 // that a guest is off, or nil. s.Forbidden says that its user may not call SSI_Query.
-func checkTopology(device string, s Topology) (f driver.Findings) {
+func checkTopology(device string, s zvm.Topology) (f driver.Findings) {
 	lacksAddresses := len(s.SSI.Members) > s.Addresses
 	// The fix is chosen apart from the finding, because a gap may be due to any of these causes.
 	fix := "see fence_zvmip(8), SSI clusters"
 	switch {
-	case errors.Is(s.Gap, ErrUndeclared):
-		fix = DeclareAdvice
+	case errors.Is(s.Gap, zvm.ErrUndeclared):
+		fix = zvm.DeclareAdvice
 	case s.Forbidden:
 		fix = "add SSI_QUERY for the user of the fence device to VSMWORK1 AUTHLIST on z/VM"
 	case lacksAddresses:

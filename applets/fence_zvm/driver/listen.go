@@ -9,7 +9,7 @@
 // Each request has the password. So without TLS, the listener tests a subscription only until it has worked, and then
 // relies on TCP's keepalive. The pause between subscriptions that do not last has no limit then.
 
-package zvm
+package zvmdriver
 
 import (
 	"context"
@@ -20,9 +20,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -80,10 +82,6 @@ const RetryAdvice = "trying again"
 var (
 	// ErrNoHeartbeat means that events no longer arrive, although the connection is open.
 	ErrNoHeartbeat = errors.New("the subscription no longer delivers events")
-	// ErrMembers means that a fence device cannot prove that a guest is off.
-	ErrMembers = errors.New("the fence device does not name all members of the SSI cluster")
-	// ErrUndeclared means that neither z/VM nor the option all_systems says which systems can run a guest.
-	ErrUndeclared = errors.New("SSI_Query does not say whether z/VM is a member of an SSI cluster")
 	// ErrDisplaced means that the listener has given up for a while, because its subscriptions do not last.
 	ErrDisplaced = errors.New("z/VM keeps ending the subscription, and may allow only one for each user")
 	// ErrWithheld means that a password was not sent, because z/VM has refused it before.
@@ -94,7 +92,7 @@ var (
 // Listener follows what one z/VM system reports about its guests. Its functions are
 // called from several goroutines.
 type Listener struct {
-	Agent *Agent
+	Agent *zvm.Agent
 	Env   platform.Env
 	// Options are what the agent gets on standard input. Server is the index of an
 	// address in them.
@@ -147,11 +145,11 @@ func (l *Listener) Listen(ctx context.Context) {
 		case Forbidden(err):
 			l.OnBroken(err, `add the AUTHLIST lines of "haobox fence zvm-setup"`)
 			l.pause = refusedPause
-		case errors.Is(err, ErrMembers):
+		case errors.Is(err, zvm.ErrMembers):
 			l.OnBroken(err, "name them all in ipaddr, separated by commas")
 			l.pause = refusedPause
-		case errors.Is(err, ErrUndeclared):
-			l.OnBroken(err, DeclareAdvice)
+		case errors.Is(err, zvm.ErrUndeclared):
+			l.OnBroken(err, zvm.DeclareAdvice)
 			l.pause = refusedPause
 		case l.losses >= maxLosses:
 			l.OnBroken(ErrDisplaced, displacedAdvice)
@@ -177,7 +175,7 @@ func (l *Listener) pauseAfter(err error, steady bool) time.Duration {
 	return l.clearPause
 }
 
-func (l *Listener) sendsInClear() bool { return l.Agent.sendsInClear(l.Env, l.Options) }
+func (l *Listener) sendsInClear() bool { return l.Agent.SendsInClear(l.Env, l.Options) }
 
 // countEnd counts a subscription that has ended as a loss or as a dud. Any other end resets both counts, because it
 // does not point to a competing subscriber: the server may just have restarted.
@@ -234,7 +232,7 @@ func WrongPassword(err error) bool {
 		return true
 	}
 	fault, _ := errors.AsType[*agentproto.FaultError](err)
-	return fault != nil && api.PasswordRefused(fault.Detail)
+	return fault != nil && fence.PasswordRefused(fault.Detail)
 }
 
 // needsAdministrator reports whether z/VM has refused the password or the function, so that asking again is useless.
@@ -263,7 +261,7 @@ func (l *Listener) client(ctx context.Context) (c *smapi.Client, addresses int, 
 		return nil, 0, err
 	}
 	if l.Server >= len(all) {
-		return nil, 0, fmt.Errorf("%s no longer has address %d", DefaultsFile, l.Server+1)
+		return nil, 0, fmt.Errorf("%s no longer has address %d", zvm.DefaultsFile, l.Server+1)
 	}
 	return all[l.Server], len(all), nil
 }
@@ -331,14 +329,8 @@ func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 	}
 	for _, c := range clients {
 		active := false
-		err := l.Guard(ctx, c, api.UrgeReport, func() error {
-			resp, err := c.Do(ctx, smapi.Request{Function: smapi.ImageStatusQuery, Target: guest})
-			r := result{smapi.ImageStatusQuery, resp.Return, resp.Reason}
-			active = r.is(codeOK) || r.is(codeLogoffPending)
-			conclusive := active || r.inactive()
-			if err == nil && !conclusive {
-				return &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
-			}
+		err := l.Guard(ctx, c, api.UrgeReport, func() (err error) {
+			active, err = zvm.IsActive(ctx, c, guest)
 			return err
 		})
 		if err != nil || active {
@@ -355,25 +347,16 @@ func (l *Listener) Inactive(ctx context.Context, guest string) (bool, error) {
 func (l *Listener) checkMembers(ctx context.Context, client *smapi.Client, addresses int) error {
 	ssi, alone, err := querySSI(ctx, client)
 	if Forbidden(err) { // Without SSI_Query, only the option all_systems can say that there is no other system.
-		alone, err = true, l.declared()
+		alone, err = true, l.Agent.CheckDeclared(l.Env, l.Options)
 	}
 	if err != nil {
 		return err
 	}
 	l.standalone.Store(alone && addresses == 1)
 	if len(ssi.Hosts()) > addresses {
-		return fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(ssi.Members))
+		return fmt.Errorf("%w (%s)", zvm.ErrMembers, smapi.SystemNames(ssi.Members))
 	}
 	return nil
-}
-
-// declared returns ErrUndeclared unless the device has the option all_systems.
-func (l *Listener) declared() error {
-	r, err := l.Agent.request(l.Env, l.Options)
-	if err == nil && !r.values.Bool(AllSystems) {
-		return ErrUndeclared
-	}
-	return err
 }
 
 // heartbeat sends an event whenever the subscription is silent. Any event counts as

@@ -1,10 +1,9 @@
-package zvm
+package zvmdriver
 
 import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -62,16 +61,6 @@ func (b *bench) watch(t *testing.T, options string) *testHost {
 	dev.nodes = map[string]cluster.NodeID{"CNODE1": 1, "CNODE2": 2}
 	h.watcher.start(t.Context(), dev, true)
 	return h
-}
-
-// requests counts the calls of a function, or all calls.
-func (b *bench) requests(function string) (n int) {
-	for _, a := range b.sim.Actions() {
-		if call, is := a.(zvmsim.Audit); is && strings.HasSuffix(call.Function, function) {
-			n++
-		}
-	}
-	return n
 }
 
 func TestWatch_Relocation(t *testing.T) {
@@ -156,7 +145,7 @@ func TestWatch_OneSubscription(t *testing.T) {
 		if len(devices) != 2 || !limited(devices[0]) || !limited(devices[1]) {
 			t.Errorf("the nodes report %+v", devices)
 		}
-		if n := b.requests(smapi.EventSubscribe); n > 40 {
+		if n := b.sim.Requests(smapi.EventSubscribe); n > 40 {
 			t.Errorf("%d subscriptions in an hour", n)
 		}
 	})
@@ -169,10 +158,10 @@ func TestWatch_Unsubscribes(t *testing.T) {
 		b := newBench(t, zvmtest.Config("CNODE1", "CNODE2"))
 		b.watch(t, "")
 		time.Sleep(time.Hour)
-		b.fault(t, "function=Event_Subscribe,do=code,rc=900,rs=99")
+		b.sim.Fault(t, "function=Event_Subscribe,do=code,rc=900,rs=99")
 		h := b.watch(t, "")
 		time.Sleep(yieldPause / 2)
-		if n := b.requests(smapi.EventUnsubscribe); n != 2 || len(h.watcher.Devices()) != 1 {
+		if n := b.sim.Requests(smapi.EventUnsubscribe); n != 2 || len(h.watcher.Devices()) != 1 {
 			t.Errorf("%d calls of two nodes; devices %+v", n, h.watcher.Devices())
 		}
 	})
@@ -183,7 +172,7 @@ func TestWatch_Authority(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, zvmtest.Config("CNODE1", "CNODE2"))
-		b.fault(t, "function=SSI_Query,do=code,rc=100,rs=16")
+		b.sim.Fault(t, "function=SSI_Query,do=code,rc=100,rs=16")
 		declared, undeclared := b.watch(t, "all_systems=1\n"), b.watch(t, "")
 		undeclared.expect(t, 5*time.Second, "set all_systems=1")
 		b.sim.Do(zvmsim.Panic{Guest: "CNODE1"})
@@ -191,33 +180,11 @@ func TestWatch_Authority(t *testing.T) {
 		if undeclared.watcher.CanProveOff(t.Context(), 1, "voter") {
 			t.Error("a guest may be switched off that cannot be proven off")
 		}
-		b.fault(t, "function=Event_Subscribe,do=code,rc=100,rs=16")
+		b.sim.Fault(t, "function=Event_Subscribe,do=code,rc=100,rs=16")
 		refused := b.watch(t, "all_systems=1\n")
 		refused.expect(t, time.Minute)
 		if all := slices.Concat(refused.watcher.Devices(), undeclared.watcher.Devices()); len(all) > 0 {
 			t.Errorf("problems: %+v", all)
-		}
-	})
-}
-
-// TestAgent_DirectoryAsleep: agents that give up on the directory leave workers for fencing, and ask again later.
-func TestAgent_DirectoryAsleep(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, zvmtest.Config("CNODE1"))
-		b.fault(t, "function=Image_Name_Query_DM,count=1,do=stall-response,delay=2m")
-		for _, options := range []string{"action=list", "action=list", "action=status\nverify_plug=1\nplug=TYPO"} {
-			if status := b.stdin(manualStdin + options); status != 1 {
-				t.Errorf("%q: exit status %d", options, status)
-			}
-		}
-		time.Sleep(directorySleep)
-		synctest.Wait()
-		if n := b.requests("_DM"); n != 1 {
-			t.Errorf("%d calls have gone to the directory", n)
-		}
-		if b.stdin(manualStdin+"action=list")+b.stdin(manualStdin+"action=list") != 0 {
-			t.Errorf("no list from a directory that is awake: %s", b.env.Stderr)
 		}
 	})
 }
@@ -241,14 +208,14 @@ func TestWatch_Unreachable(t *testing.T) {
 func TestWatch_WithoutTLS(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, twoMembers())
+		b := newBench(t, zvmtest.TwoMembers())
 		h := b.watch(t, "ipaddr=ZVM1,ZVM2\ndisable_ssl=1\n")
 		h.expect(t, 10*time.Second)
-		before := b.requests("")
+		before := b.sim.Requests("")
 		if renewals := h.expect(t, time.Hour); renewals < int(time.Hour/HeartbeatEvery) {
 			t.Errorf("the promise to report was renewed %d times", renewals)
 		}
-		if n := b.requests("") - before; n != 0 {
+		if n := b.sim.Requests("") - before; n != 0 {
 			t.Errorf("an idle watcher has sent the password %d times", n)
 		}
 		b.sim.Do(zvmsim.LogOff{Guest: "CNODE1"})
@@ -261,10 +228,10 @@ func TestListen_WithoutTLS(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, zvmtest.Config("CNODE1"))
-		b.fault(t, "function=Event_Subscribe,do=code,rc=100,rs=16")
+		b.sim.Fault(t, "function=Event_Subscribe,do=code,rc=100,rs=16")
 		b.listen(t, manualStdin+"disable_ssl=1\n")
 		time.Sleep(24 * time.Hour)
-		if n := b.requests(smapi.EventSubscribe); n != 5 { // After 0, 1, 3, 7 and 15 hours.
+		if n := b.sim.Requests(smapi.EventSubscribe); n != 5 { // After 0, 1, 3, 7 and 15 hours.
 			t.Errorf("%d subscriptions in a day, want 5", n)
 		}
 	})

@@ -1,4 +1,4 @@
-package zvm
+package zvmdriver
 
 import (
 	"context"

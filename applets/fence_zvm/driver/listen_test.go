@@ -1,4 +1,4 @@
-package zvm
+package zvmdriver
 
 import (
 	"context"
@@ -14,12 +14,33 @@ import (
 	"testing/synctest"
 	"time"
 
+	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
+
+const manualStdin = "port=CNODE1\nnodename=CNODE1\nagent=fence_zvmip\nipaddr=ZVM1\nlogin=CMANAGER\npasswd=SECRET\n"
+
+// bench is the agent of a fence device before a simulated z/VM, in a synctest bubble.
+type bench struct {
+	sim   *zvmtest.Sim
+	env   *platformtest.Env
+	agent zvm.Agent
+}
+
+// newBench must be called inside the bubble. An address names a member; "down" and "mute" are nobody.
+func newBench(t testing.TB, cfg zvmsim.Config) *bench {
+	b := &bench{sim: zvmtest.Start(t, cfg), env: platformtest.NewEnv(t)}
+	b.env.Env.Clock = platform.SystemClock{}
+	b.agent = zvm.Agent{Name: zvm.IP, Dial: func(e zvm.Endpoint) (smapi.Dialer, error) {
+		return b.sim.DialerAt(strings.Split(e.Text, ":")[1]), nil
+	}}
+	return b
+}
 
 // heard is what the listeners of a test have reported.
 type heard struct {
@@ -84,14 +105,6 @@ func (b *bench) listen(t *testing.T, options string) *heard {
 	return h
 }
 
-func (b *bench) fault(t *testing.T, text string) {
-	f, err := zvmsim.ParseFault(text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.sim.Do(zvmsim.AddFault{Fault: f})
-}
-
 // TestListen: failures and logoffs are reported, a quiet subscription lasts, and one
 // that loses its events is replaced.
 func TestListen(t *testing.T) {
@@ -104,7 +117,7 @@ func TestListen(t *testing.T) {
 		}
 		b.sim.Do(zvmsim.Panic{Guest: "CNODE1"})
 		h.expect(t, time.Second, "CNODE1 "+smapi.GuestEvent{Kind: smapi.GuestFailure}.String())
-		b.fault(t, "function=Event_Stream_Add,count=3,do=not-executed")
+		b.sim.Fault(t, "function=Event_Stream_Add,count=3,do=not-executed")
 		h.expect(t, 2*HeartbeatEvery, ErrNoHeartbeat.Error()+"; trying again")
 		b.sim.Do(zvmsim.LogOff{Guest: "CNODE2"})
 		h.expect(t, 5*time.Second, "CNODE2 logoff")
@@ -178,7 +191,7 @@ func TestListen_Trouble(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, zvmtest.Config("CNODE1"))
-			b.fault(t, "function=SSI_Query,count=1,do="+tc.ssiQuery)
+			b.sim.Fault(t, "function=SSI_Query,count=1,do="+tc.ssiQuery)
 			h := b.listen(t, manualStdin)
 			beats := h.expect(t, time.Minute, tc.reports...)
 			if (beats > 0) != tc.alive || h.expect(t, refusedPause) == 0 {
@@ -247,7 +260,7 @@ func TestListen_SSI(t *testing.T) {
 		s.Members[1].Name = "ZVM2"
 		b := newBench(t, cfg)
 		partial, whole := b.listen(t, manualStdin), b.listen(t, manualStdin+"ipaddr=ZVM1,ZVM2\n")
-		partial.expect(t, time.Second, ErrMembers.Error())
+		partial.expect(t, time.Second, zvm.ErrMembers.Error())
 		b.sim.Do(zvmsim.Relocate{Guest: "CNODE1", Member: "ZVM2"})
 		time.Sleep(time.Minute)
 		whole.mu.Lock()
@@ -281,23 +294,6 @@ func TestMembers(t *testing.T) {
 	})
 }
 
-// TestAgent_SkipWaitOn: the reboot ends while the guest logs on, and that goes on.
-func TestAgent_SkipWaitOn(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		b := newBench(t, zvmtest.Config("CNODE1"))
-		status := b.stdin(manualStdin + "skip_wait_on=1\n")
-		if state := b.sim.State("CNODE1"); status != 0 || state != zvmsim.Starting ||
-			!strings.Contains(b.env.Stdout.String(), "Rebooted") {
-			t.Errorf("exit status %d, and the guest is %v", status, state)
-		}
-		time.Sleep(time.Minute)
-		if state := b.sim.State("CNODE1"); state != zvmsim.On {
-			t.Errorf("later the guest is %v", state)
-		}
-	})
-}
-
 // TestListen_Inactive: only a clear answer counts, and a refused password is sent once.
 func TestListen_Inactive(t *testing.T) {
 	t.Parallel()
@@ -316,7 +312,7 @@ func TestListen_Inactive(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, zvmtest.Config("CNODE1"))
-			b.fault(t, "function=Image_Status_Query,do="+tc.answer)
+			b.sim.Fault(t, "function=Image_Status_Query,do="+tc.answer)
 			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + tc.options)}
 			l.Guard = new(heard).guard
 			inactive, err := l.Inactive(t.Context(), "CNODE1")
@@ -352,7 +348,7 @@ func TestListen_Forbidden(t *testing.T) {
 	for _, function := range []string{"Event_Subscribe", "Event_Stream_Add"} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, zvmtest.Config("CNODE1"))
-			b.fault(t, "function="+function+",do=code,rc=100,rs=16")
+			b.sim.Fault(t, "function="+function+",do=code,rc=100,rs=16")
 			b.listen(t, manualStdin).expect(t, refusedPause/2, "add the AUTHLIST lines")
 		})
 	}
@@ -365,10 +361,10 @@ func TestListen_DefaultsBreak(t *testing.T) {
 		b := newBench(t, zvmtest.Config("CNODE1"))
 		h := b.listen(t, manualStdin+"ip=down")
 		h.expect(t, 0, "no route")
-		if err := b.env.FS.MkdirAll(DefaultsFile, 0o700); err != nil {
+		if err := b.env.FS.MkdirAll(zvm.DefaultsFile, 0o700); err != nil {
 			t.Fatal(err)
 		}
-		h.add(fmt.Sprint(h.last.declared()))
+		h.add(fmt.Sprint(b.agent.CheckDeclared(b.env.Env, h.last.Options)))
 		h.expect(t, resubscribeFirst, "cannot read the defaults", "cannot read the defaults")
 	})
 }
@@ -429,7 +425,7 @@ func TestListen_Yields(t *testing.T) {
 			h := b.listen(t, manualStdin)
 			for _, want := range []string{RetryAdvice, RetryAdvice, advice} {
 				h.expect(t, lasts)
-				b.fault(t, "function=Event_Stream_Add,count=3,do=not-executed")
+				b.sim.Fault(t, "function=Event_Stream_Add,count=3,do=not-executed")
 				h.expect(t, 2*HeartbeatEvery, want)
 			}
 		})
@@ -441,9 +437,9 @@ func TestListen_ClearsTheWay(t *testing.T) {
 	for duds, want := range map[int]int{maxDuds - 1: 0, maxDuds: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			b := newBench(t, zvmtest.Config("CNODE1"))
-			b.fault(t, fmt.Sprintf("function=Event_Subscribe,count=%d,do=code,rc=900,rs=99", duds))
+			b.sim.Fault(t, fmt.Sprintf("function=Event_Subscribe,count=%d,do=code,rc=900,rs=99", duds))
 			b.listen(t, manualStdin).expect(t, time.Minute, slices.Repeat([]string{RetryAdvice}, duds)...)
-			if got := b.requests(smapi.EventUnsubscribe); got != want {
+			if got := b.sim.Requests(smapi.EventUnsubscribe); got != want {
 				t.Errorf("%d calls of Event_Unsubscribe after %d refusals", got, duds)
 			}
 		})
@@ -455,8 +451,8 @@ func TestListen_Pauses(t *testing.T) {
 	t.Parallel()
 	for fault, attempts := range map[string]int{"do=refuse": 14, "do=drop": 6} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newBench(t, zeroDelays(zvmtest.Config("CNODE1")))
-			b.fault(t, fault)
+			b := newBench(t, zvmtest.Config("CNODE1"))
+			b.sim.Fault(t, fault)
 			b.listen(t, manualStdin).expect(t, time.Minute, slices.Repeat([]string{RetryAdvice}, attempts)...)
 		})
 	}
@@ -467,9 +463,9 @@ func TestListen_RefusalsCount(t *testing.T) {
 	t.Parallel()
 	for code, wrong := range map[string]bool{"rc=120,rs=0": true, "rc=900,rs=99": false} {
 		synctest.Test(t, func(t *testing.T) {
-			b := newBench(t, zeroDelays(zvmtest.Config("CNODE1")))
-			b.fault(t, "function=Event_Subscribe,do=code,"+code)
-			b.fault(t, "function=Check_Authentication,do=code,"+code)
+			b := newBench(t, zvmtest.Config("CNODE1"))
+			b.sim.Fault(t, "function=Event_Subscribe,do=code,"+code)
+			b.sim.Fault(t, "function=Check_Authentication,do=code,"+code)
 			h := b.listen(t, manualStdin)
 			h.expect(t, resubscribeFirst/2, smapi.EventSubscribe)
 			if h.refused.Load() != wrong || (h.guarded > 1) != wrong {
@@ -481,5 +477,97 @@ func TestListen_RefusalsCount(t *testing.T) {
 				t.Errorf("%s: the proof ends with %v, and then with %v", code, first, second)
 			}
 		})
+	}
+}
+
+// TestListen_MemberAway: events go on while a member is down. A guest that has failed is
+// switched off early only if it can still be fenced afterwards.
+func TestListen_MemberAway(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		cfg := zvmtest.Config("CNODE1")
+		s := &cfg.Systems[0]
+		s.Members = append(s.Members, s.Members[0])
+		s.Members[1].Name, s.Members[1].State = "ZVM2", zvmsim.MemberDown
+		b := newBench(t, cfg)
+		if b.listen(t, manualStdin).expect(t, time.Second) == 0 {
+			t.Error("no subscription, although the member without an address is down")
+		}
+		for _, tc := range []struct {
+			ip       string
+			state    zvmsim.MemberState
+			provable bool
+		}{
+			{"ZVM1,ZVM2", zvmsim.MemberUp, true},
+			{"ZVM1,ZVM2", zvmsim.MemberDown, true},
+			{"ZVM1,ZVM2", zvmsim.MemberNoService, false},
+			{"ZVM1,ZVM2", zvmsim.MemberCrashed, false},
+			{"ZVM1", zvmsim.MemberDown, true},
+			{"ZVM1", zvmsim.MemberUp, false},
+			{"down", zvmsim.MemberUp, false},
+		} {
+			b.sim.Do(zvmsim.SetMember{Member: "ZVM2", State: tc.state})
+			l := Listener{Agent: &b.agent, Env: b.env.Env, Options: []byte(manualStdin + "ipaddr=" + tc.ip + "\n")}
+			l.Guard = new(heard).guard
+			if err := l.Provable(t.Context()); (err == nil) != tc.provable {
+				t.Errorf("%s with ZVM2 %v: %v", tc.ip, tc.state, err)
+			}
+		}
+	})
+}
+
+// TestListen_ProvableAlone: a device with one system that stands alone need not be asked again.
+func TestListen_ProvableAlone(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		ip        string
+		ssi, want bool
+	}{{"ZVM1", false, true}, {"ZVM1:1,ZVM1", false, false}, {"ZVM1", true, false}} {
+		synctest.Test(t, func(t *testing.T) {
+			cfg := zvmtest.Config("CNODE1")
+			if s := &cfg.Systems[0]; tc.ssi {
+				s.Members = append(s.Members, s.Members[0])
+				s.Members[1].Name, s.Members[1].State = "ZVM2", zvmsim.MemberDown
+			}
+			b := newBench(t, cfg)
+			h := b.listen(t, manualStdin+"ip="+tc.ip)
+			h.expect(t, 5*time.Second)
+			b.sim.Fault(t, "function=Check_Authentication,do=drop")
+			if err := h.last.Provable(t.Context()); (err == nil) != tc.want {
+				t.Errorf("%+v: %v", tc, err)
+			}
+		})
+	}
+}
+
+// TestAgent_LastAddress: every way to z/VM falls back to the last address of a name that cannot be resolved.
+func TestAgent_LastAddress(t *testing.T) {
+	t.Parallel()
+	const dir, name = "/var/lib/haobox/fence_addresses/", "zvm..invalid" // No name server is asked for such a name.
+	const options = manualStdin + "action=monitor\nipport=1\nipaddr=" + name
+	env, agent := platformtest.NewEnv(t), zvm.Agent{Name: zvm.IP, Dial: zvm.Dial}
+	env.Env.Clock = platform.SystemClock{}
+	entry := []byte("127.0.0.1 2000-01-01T00:00:00Z")
+	if err := errors.Join(env.FS.MkdirAll(dir, 0o700), env.FS.WriteFile(dir+name, entry, 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	agent.Run(t.Context(), env.WithStdin(options), nil)
+	l := Listener{Agent: &agent, Env: env.Env, Options: []byte(options), Guard: new(heard).guard}
+	_, err := l.Inactive(t.Context(), "CNODE1")
+	for i, said := range []any{env.Stderr, err, l.Provable(t.Context())} {
+		if !strings.Contains(fmt.Sprint(said), "its last address does not work") {
+			t.Errorf("way %d: %v", i, said)
+		}
+	}
+}
+
+func TestListen_ProvableWithBadOptions(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t).Env
+	for options, want := range map[string]string{"delay=x": "delay", "login=": "login name"} {
+		l := Listener{Agent: &zvm.Agent{Name: zvm.IP}, Env: env, Options: []byte(manualStdin + options)}
+		if err := l.Provable(t.Context()); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("a proof with %s: %v", options, err)
+		}
 	}
 }

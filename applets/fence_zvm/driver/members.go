@@ -1,8 +1,10 @@
-package zvm
+package zvmdriver
 
 import (
+	"cmp"
 	"context"
 
+	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/internal/api"
 )
@@ -48,13 +50,32 @@ func querySSI(ctx context.Context, client *smapi.Client) (ssi smapi.SSI, alone b
 	if err != nil {
 		return ssi, false, err
 	}
-	r := result{function: smapi.SSIQuery, ret: resp.Return, reason: resp.Reason}
-	switch {
-	case r.standalone():
+	switch refusal := (&smapi.ResultError{Function: smapi.SSIQuery, Return: resp.Return, Reason: resp.Reason}); {
+	case zvm.IsStandalone(refusal):
 		return ssi, true, nil
-	case r.ret != 0:
-		return ssi, false, &smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
+	case resp.Return != 0:
+		return ssi, false, refusal
 	}
 	ssi, err = smapi.DecodeSSI(resp.Data)
 	return ssi, false, err
+}
+
+// Provable returns why the listener's device could not prove now that a guest is off, or nil.
+// Ask it before a guest is switched off for an event: the fencing that follows needs that proof.
+func (l *Listener) Provable(ctx context.Context) error {
+	if l.standalone.Load() { // A single system outside any SSI cluster has no gap.
+		return nil
+	}
+	access, err := l.Agent.Access(ctx, l.Env, l.Options)
+	if err != nil {
+		return err
+	}
+	var c zvm.Topology
+	// Guard runs the query only if it is safe to send the password, and with UrgeReport it does not wait for that. All
+	// clients of a device have the same user and password, so the first one represents them.
+	err = l.Guard(ctx, access.Clients[0], api.UrgeReport, func() (err error) {
+		c, err = access.Topology(ctx, zvm.SilentAfter)
+		return err
+	})
+	return cmp.Or(err, c.Gap)
 }

@@ -8,7 +8,7 @@
 // SMAPI is z/VM's management API. An SSI cluster is a group of z/VM systems, its members, between which a guest can
 // move. A device for such a cluster has an address for each member.
 
-package zvm
+package zvmdriver
 
 import (
 	"context"
@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/fenced/guestwatch"
@@ -59,7 +60,7 @@ type subscriptionID struct{ device, address string }
 // watchedDevice is a fence device with one list of SMAPI servers, and the nodes that it fences.
 type watchedDevice struct {
 	name      string
-	agent     *Agent
+	agent     *zvm.Agent
 	options   []byte // The agent gets them for the device's first node.
 	addresses []string
 	nodes     map[string]cluster.NodeID // The key is the name of the guest.
@@ -103,7 +104,7 @@ func newWatcher(host guestwatch.Host) *watcher {
 }
 
 // newDevice adds a device that has no nodes yet.
-func (w *watcher) newDevice(name string, agent *Agent, options []byte, addresses []string) *watchedDevice {
+func (w *watcher) newDevice(name string, agent *zvm.Agent, options []byte, addresses []string) *watchedDevice {
 	dev := &watchedDevice{
 		name: name, agent: agent, options: options, addresses: addresses, nodes: map[string]cluster.NodeID{},
 		subscriptionChanged: make(chan struct{}, 1), checkRequests: make(chan error, 1),
@@ -131,10 +132,10 @@ func (w *watcher) start(ctx context.Context, dev *watchedDevice, subscribe bool)
 // A node that gives a device other addresses gets a watchedDevice of its own.
 func (w *watcher) addDevice(conf *config.Config, n config.Node, d config.Device) error {
 	fd := conf.FenceDevice(d.Name)
-	if fd == nil || !slices.Contains([]string{IP, IUCV}, path.Base(fd.Agent)) {
+	if fd == nil || !slices.Contains([]string{zvm.IP, zvm.IUCV}, path.Base(fd.Agent)) {
 		return nil
 	}
-	agent := &Agent{Name: path.Base(fd.Agent), Dial: Dial}
+	agent := &zvm.Agent{Name: path.Base(fd.Agent), Dial: zvm.Dial}
 	options := config.FenceArgs(d, *fd, n.Name)
 	addresses, guests, err := agent.Names(w.host.Env(), options)
 	if err != nil {
@@ -378,7 +379,7 @@ func (w *watcher) setBroken(id subscriptionID, err error, advice string) {
 	delete(w.broken, id)
 	delete(w.displaced, id)
 	w.unreachable[id] = errors.Is(err, smapi.ErrConnect)
-	noProblem := err == nil || Forbidden(err) || errors.Is(err, ErrUndeclared)
+	noProblem := err == nil || Forbidden(err) || errors.Is(err, zvm.ErrUndeclared)
 	if noProblem {
 		return
 	}
