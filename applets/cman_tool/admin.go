@@ -119,7 +119,7 @@ func (t *tool) find(e cluster.Engine, name string) (cluster.Node, error) {
 
 // services prints the fence domain, as the original did through group_tool, which no longer exists.
 func (t *tool) services() error {
-	domain, err := api.NewClient(t.env.FS).FenceDomain(t.ctx)
+	domain, err := api.GetFenceDomain.Call(t.ctx, api.NewClient(t.env.FS))
 	if err != nil {
 		return t.die("query the fence domain: %w", err)
 	}

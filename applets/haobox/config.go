@@ -92,7 +92,7 @@ func (cc configCommands) reloadDaemon(c *cli.Context) error {
 	if !slices.Contains([]api.Daemon{api.Fenced, api.Qdiskd, api.RGManager}, daemon) {
 		return fmt.Errorf("there is no daemon '%s'; specify fenced, qdiskd or rgmanager", daemon)
 	}
-	return cc.daemons().Reload(c.Context, daemon)
+	return api.Reload(daemon).Call(c.Context, cc.daemons())
 }
 
 // readFile parses the cluster.conf in a file, or for "-" that on standard input.

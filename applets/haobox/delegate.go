@@ -102,7 +102,7 @@ func (t tool) unfence() *cli.Command {
 			if err != nil {
 				return err
 			}
-			domain, err := api.NewClient(t.env.FS).FenceDomain(c.Context)
+			domain, err := api.GetFenceDomain.Call(c.Context, api.NewClient(t.env.FS))
 			if err != nil {
 				return fmt.Errorf("ask fenced whether this node is a member: %w", err)
 			}

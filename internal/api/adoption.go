@@ -32,10 +32,10 @@ const (
 
 // adopting reports whether fenced says that an adoption is open. If it does not answer, rgmanager is asked.
 func (c Client) adopting(ctx context.Context) bool {
-	domain, err := c.FenceDomain(ctx)
+	domain, err := GetFenceDomain.Call(ctx, c)
 	if err == nil {
 		return domain.MaintenanceUntil.Unix() == AdoptionEnd
 	}
-	s, err := c.Status(ctx)
+	s, err := GetStatus.Call(ctx, c)
 	return err == nil && s.MaintenanceUntil.Unix() == AdoptionEnd
 }

@@ -1,10 +1,5 @@
 package api
 
-import (
-	"context"
-	"net/url"
-)
-
 // Condition is what one node has seen of a service. The values are saved on disk, so they never change.
 type Condition string
 
@@ -45,14 +40,4 @@ type Observations struct {
 	NeverRan bool `json:"never_ran,omitempty"`
 	// Spans leave out the time in which the node was not watching.
 	Spans []Span `json:"spans"`
-}
-
-// Observations returns what this node has seen of a service, which has the full name from cluster.conf.
-func (c Client) Observations(ctx context.Context, service string) (Observations, error) {
-	return get[Observations](ctx, c, RGManager, "/v1/observations?service="+url.QueryEscape(service))
-}
-
-// Output returns the last lines that the applications of a service have written on this node, without known secrets.
-func (c Client) Output(ctx context.Context, service string) ([]string, error) {
-	return get[[]string](ctx, c, RGManager, "/v1/output?service="+url.QueryEscape(service))
 }

@@ -4,8 +4,6 @@
 
 package api
 
-import "context"
-
 // MaxDampening is the longest delay of an attribute, in seconds. Our choice: a day.
 const MaxDampening = 24 * 3600
 
@@ -31,14 +29,4 @@ type Dampening struct {
 	// follow.
 	Waiting []AttributeChange `json:"waiting,omitempty"`
 	DueAt   int64             `json:"due_at,omitempty"`
-}
-
-// Dampenings returns the delays of attributes, sorted by name.
-func (c Client) Dampenings(ctx context.Context) ([]Dampening, error) {
-	return get[[]Dampening](ctx, c, RGManager, "/v1/attributes/dampenings")
-}
-
-// Dampen sets the delay of an attribute. If it differs from the old one, the waiting changes take effect at once.
-func (c Client) Dampen(ctx context.Context, d Dampen) (Answer, error) {
-	return post[Answer](ctx, c, RGManager, "/v1/attributes/dampenings", d)
 }

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -31,9 +30,4 @@ func (d ServiceDisk) Usage() string {
 		return fmt.Sprintf("%d%% of its inodes and %s", d.InodesPercent, text)
 	}
 	return text
-}
-
-// MeasureDisks has this node measure the file systems of its services now. It returns before that has happened.
-func (c Client) MeasureDisks(ctx context.Context) error {
-	return send(ctx, c, RGManager, "/v1/disks/measure", struct{}{})
 }

@@ -1,7 +1,8 @@
 // Package api defines the local API of a node: the JSON types of the control sockets of rgmanager, fenced, qdiskd and
-// "haobox agents", and [Client], which has one typed method for each route.
+// "haobox agents", and one [Call] for each of their routes.
 //
-//	status, err := api.NewClient(env.FS).Status(ctx)
+//	d.Handle(api.GetStatus.Handle(status))                        // in the daemon
+//	status, err := api.GetStatus.Call(ctx, api.NewClient(env.FS)) // in any client
 //
 // Commands, ricci and the daemons themselves all go through it, so the subjects services, fencing
 // and quorumdisk need not import each other. The packages that decide use its types, such as

@@ -5,7 +5,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/netip"
 	"time"
@@ -110,27 +109,6 @@ type KillTargets struct {
 	Addresses []netip.Addr `json:"addresses,omitempty"`
 }
 
-// Drills returns the last result of each step of each service that has had a drill.
-func (c Client) Drills(ctx context.Context) ([]DrillResult, error) {
-	return get[[]DrillResult](ctx, c, Fenced, "/v1/drills")
-}
-
-// RecordDrill gives all nodes the result of a step.
-func (c Client) RecordDrill(ctx context.Context, r DrillResult) error {
-	return send(ctx, c, Fenced, "/v1/drills", DrillRecord{Result: &r})
-}
-
-// ForgetDrills has all nodes drop the results of a service. The error has the status 404 if there are none.
-func (c Client) ForgetDrills(ctx context.Context, service string) error {
-	return send(ctx, c, Fenced, "/v1/drills", DrillRecord{Forget: service})
-}
-
-// KillService finds what this node has of a service that it runs, and may kill that. rgmanager has to notice by
-// itself.
-func (c Client) KillService(ctx context.Context, s KillRequest) (KillTargets, error) {
-	return post[KillTargets](ctx, c, RGManager, "/v1/strike", s)
-}
-
 // RestrictionLease is how long a FenceRestriction lasts unless the drill repeats it. So if the drill dies, fenced may
 // use all fence methods again after this time. The value is our choice.
 const RestrictionLease = 15 * time.Second
@@ -139,9 +117,4 @@ const RestrictionLease = 15 * time.Second
 type FenceRestriction struct {
 	// Methods has the name of the only method with which a node may be fenced, by the name of that node.
 	Methods map[string]string `json:"methods,omitempty"`
-}
-
-// RestrictFencing replaces the restriction of this node's fenced.
-func (c Client) RestrictFencing(ctx context.Context, r FenceRestriction) error {
-	return send(ctx, c, Fenced, "/v1/restrict", r)
 }

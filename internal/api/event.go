@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"net/url"
 	"path"
 	"time"
 
@@ -164,6 +165,15 @@ type FenceAttempt struct {
 type EventQuery struct {
 	Kind          EventKind
 	Node, Service string
+}
+
+var eventQuery = &query[EventQuery]{
+	encode: func(q EventQuery) url.Values {
+		return url.Values{"kind": {string(q.Kind)}, "node": {q.Node}, "service": {q.Service}}
+	},
+	decode: func(q url.Values) (EventQuery, error) {
+		return EventQuery{Kind: EventKind(q.Get("kind")), Node: q.Get("node"), Service: q.Get("service")}, nil
+	},
 }
 
 // NodeName returns the name of a node in events. A node that has left the configuration is called "node ID".

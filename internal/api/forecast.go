@@ -1,22 +1,12 @@
 package api
 
-import (
-	"context"
-
-	"github.com/haobox/haobox/conf/whatif"
-)
+import "github.com/haobox/haobox/conf/whatif"
 
 // ForecastRequest is the body of POST /v1/forecast.
 type ForecastRequest struct {
 	// Departures are events in which nodes fail, leave or go on standby. Each is simulated by itself, from the present
 	// state.
 	Departures []whatif.Departure `json:"departures"`
-}
-
-// Forecasts returns what would become of the services after each departure. The keys of the map are the results of
-// Departure.String. It changes nothing.
-func (c Client) Forecasts(ctx context.Context, all []whatif.Departure) (map[string]whatif.Forecast, error) {
-	return post[map[string]whatif.Forecast](ctx, c, RGManager, "/v1/forecast", ForecastRequest{all})
 }
 
 // ChangeForecastRequest is the body of POST /v1/forecast/change.
@@ -44,9 +34,4 @@ type ChangeEffect struct {
 	To   string `json:"to,omitempty"`
 	// Uncertain says that the result depends on which of several services is the first to stop or start. To is "".
 	Uncertain bool `json:"uncertain,omitempty"`
-}
-
-// ForecastChange has rgmanager simulate a change on a copy of its state. It changes nothing.
-func (c Client) ForecastChange(ctx context.Context, r ChangeForecastRequest) (ChangeForecast, error) {
-	return post[ChangeForecast](ctx, c, RGManager, "/v1/forecast/change", r)
 }

@@ -56,7 +56,7 @@ func (c Client) SetMaintenance(ctx context.Context, d Maintenance) (unsaved []st
 		}
 	}
 	tellRGManager := func(d Maintenance) error {
-		a, err := c.SetServicesMaintenance(ctx, d)
+		a, err := SetServicesMaintenance.Call(ctx, c, d)
 		if err != nil {
 			return fmt.Errorf("tell rgmanager: %w", err)
 		}
@@ -67,7 +67,7 @@ func (c Client) SetMaintenance(ctx context.Context, d Maintenance) (unsaved []st
 		return nil
 	}
 	tellFenced := func() error {
-		a, err := c.SetFencingMaintenance(ctx, d)
+		a, err := SetFencingMaintenance.Call(ctx, c, d)
 		if err != nil {
 			return fmt.Errorf("tell fenced: %w", err)
 		}

@@ -4,11 +4,7 @@
 
 package api
 
-import (
-	"context"
-	"errors"
-	"time"
-)
+import "errors"
 
 // PreflightRequest is the body of POST /v1/trial. It has all members check the resources that a cluster.conf adds or
 // changes.
@@ -20,6 +16,8 @@ type PreflightRequest struct {
 	Compare string `json:"compare,omitempty"`
 	// TakeOver guards and stops the units of those resources, if no node has found a problem.
 	TakeOver bool `json:"take_over,omitempty"`
+	// KeepEnabled is ignored, because no unit is disabled. Release 0.4.1 sends it, and an unknown field is refused.
+	KeepEnabled bool `json:"keep_enabled,omitempty"`
 	// GiveBack is 0, or a config_version whose change has ended. It asks for nothing but that the guards match the
 	// configuration in force, and that the units which that lacks run again if TakeOver has stopped them.
 	GiveBack int `json:"give_back,omitempty"`
@@ -52,21 +50,8 @@ func (r PreflightResult) Err() error {
 // The service starts there, unless its configuration prefers another node. id is its full name.
 func FirstStartAttribute(id string) string { return "first-start:" + id }
 
-// preflightLimit bounds Preflight. Our choice: rgmanager has shorter limits for each of its questions to the nodes.
-const preflightLimit = 15 * time.Minute
-
-// Preflight has all members check the resources that a cluster.conf adds or changes.
-func (c Client) Preflight(ctx context.Context, t PreflightRequest) (PreflightResult, error) {
-	return post[PreflightResult](ctx, c.WithLimit(preflightLimit), RGManager, "/v1/trial", t)
-}
-
 // HealthTrials is the body of POST /v1/trial/health.
 type HealthTrials struct {
 	// Checks are the health checks as another rgmanager has encoded them.
 	Checks []byte `json:"checks"`
-}
-
-// TryHealthChecks has this node try the health checks of a new configuration.
-func (c Client) TryHealthChecks(ctx context.Context, t HealthTrials) ([]Finding, error) {
-	return post[[]Finding](ctx, c.WithLimit(preflightLimit), RGManager, "/v1/trial/health", t)
 }

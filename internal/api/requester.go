@@ -5,8 +5,6 @@ package api
 import (
 	"cmp"
 	"context"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 	"unicode"
@@ -79,21 +77,6 @@ func RequesterOf(ctx context.Context) Requester {
 	return r
 }
 
-// requested adds the Requester to a path, so that no body needs a field for it.
-func requested(ctx context.Context, path string) string {
-	if r := RequesterOf(ctx); r != "" {
-		return path + "?by=" + url.QueryEscape(string(r))
-	}
-	return path
-}
-
-// TakeRequester gives a handler of a daemon the client's Requester, in the context of the request.
-func TakeRequester(h http.HandlerFunc) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		h(w, r.WithContext(WithRequester(r.Context(), Requester(r.URL.Query().Get("by")))))
-	}
-}
-
 // NodeAction is something that an administrator can ask to be done to a node. The words are saved in the
 // history's files, so they must not change.
 type NodeAction string
@@ -121,7 +104,7 @@ type RequestNote struct {
 // NoteRequest adds to the history that the Requester of ctx asks for an action. If fenced is down, the
 // history lacks that line, which is no reason to refuse the action.
 func (c Client) NoteRequest(ctx context.Context, n RequestNote) {
-	_ = send(ctx, c.WithLimit(noteLimit), Fenced, requested(ctx, "/v1/requested"), n)
+	_ = RecordRequest.Call(ctx, c, n)
 }
 
 // RequestText returns an EventRequested as a clause. node is what the clause calls the node, such as "it".

@@ -3,6 +3,8 @@ package api
 import (
 	"cmp"
 	"fmt"
+	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
@@ -126,6 +128,44 @@ type Standby struct {
 // in a fence race.
 type Weight struct {
 	Weight int `json:"weight"`
+}
+
+// WeightQuery has rgmanager wait for the weight to differ from Known. The zero value gets the answer at once.
+type WeightQuery struct {
+	Known int
+	// Wait is sent in whole seconds. Client.Limit must be longer.
+	Wait time.Duration
+}
+
+// maxWeightWait bounds WeightQuery.Wait. Our choice: without a bound, a client could not tell a daemon that hangs
+// from a weight that does not change.
+const maxWeightWait = time.Minute
+
+// weightQuery has the parameters "not" and "wait". A request must have both or neither.
+var weightQuery = &query[WeightQuery]{
+	encode: func(q WeightQuery) url.Values {
+		if q.Wait <= 0 {
+			return url.Values{}
+		}
+		return url.Values{"not": {strconv.Itoa(q.Known)}, "wait": {strconv.Itoa(int(q.Wait / time.Second))}}
+	},
+	decode: func(q url.Values) (WeightQuery, error) {
+		if q.Get("not") == "" && q.Get("wait") == "" {
+			return WeightQuery{}, nil
+		}
+		known, err := strconv.Atoi(q.Get("not"))
+		if err != nil {
+			return WeightQuery{}, fmt.Errorf("not=%.20q: it must be a weight", q.Get("not"))
+		}
+		seconds, err := strconv.Atoi(q.Get("wait"))
+		most := int(maxWeightWait / time.Second)
+		inRange := seconds >= 0 && seconds <= most
+		if err != nil || !inRange {
+			return WeightQuery{}, fmt.Errorf("wait=%.20q: it must be a number of seconds, at most %d",
+				q.Get("wait"), most)
+		}
+		return WeightQuery{Known: known, Wait: time.Duration(seconds) * time.Second}, nil
+	},
 }
 
 // Shutdown is the body of POST /v1/shutdown.

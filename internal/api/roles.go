@@ -4,11 +4,7 @@
 
 package api
 
-import (
-	"context"
-
-	"github.com/haobox/haobox/conf/resource"
-)
+import "github.com/haobox/haobox/conf/resource"
 
 // Replication is the state of the data below a service with <promote>.
 type Replication struct {
@@ -112,20 +108,4 @@ type SetAttribute struct {
 	// AwaitSaved also waits until this node has saved the change, and sets Answer.Unsaved if it cannot. OCF agents
 	// leave it out: a slow disk must not fail their checks.
 	AwaitSaved bool `json:"await_saved,omitempty" cbor:"-"`
-}
-
-// Attributes returns all node attributes, sorted by node and name, and then in the order in which they count.
-func (c Client) Attributes(ctx context.Context) ([]Attribute, error) {
-	return get[[]Attribute](ctx, c, RGManager, "/v1/attributes")
-}
-
-// SetAttribute changes a node attribute. When it returns ResultOK, Attributes or Dampenings has the change.
-func (c Client) SetAttribute(ctx context.Context, s SetAttribute) (Answer, error) {
-	return post[Answer](ctx, c, RGManager, "/v1/attributes", s)
-}
-
-// Promote makes a node eligible and starts the service there. It waits for the result, as Request does. The Answer has
-// ResultNo if that needs Promote.AcceptLoss.
-func (c Client) Promote(ctx context.Context, p Promote) (Answer, error) {
-	return post[Answer](ctx, c, RGManager, requested(ctx, "/v1/promote"), p)
 }

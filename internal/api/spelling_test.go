@@ -33,7 +33,7 @@ var foreignKeys = []string{
 }
 
 // TestJSON_SnakeCase holds the rule for all JSON of the program, not only for the control sockets.
-// It looks at every struct that has a json tag, every answer of a Client method,
+// It looks at every struct that has a json tag, every answer of a Call,
 // every value that reaches an encoder, and all that these contain. A field without a tag
 // would be spelled in CamelCase.
 func TestJSON_SnakeCase(t *testing.T) {
@@ -46,12 +46,10 @@ func TestJSON_SnakeCase(t *testing.T) {
 		}
 		more = len(s.encoded) > before
 	}
-	client := s.packages[module+"internal/api"].Scope().Lookup("Client").Type().(*types.Named)
-	for method := range client.Methods() {
-		if method.Exported() && method.Name() != "WithLimit" && method.Name() != "Raw" {
-			for result := range method.Signature().Results().Variables() {
-				s.checkType(result.Type())
-			}
+	scope := s.packages[module+"internal/api"].Scope()
+	for _, name := range scope.Names() {
+		if call, is := scope.Lookup(name).Type().(*types.Named); is && call.TypeArgs().Len() > 0 {
+			s.checkType(call.TypeArgs().At(call.TypeArgs().Len() - 1))
 		}
 	}
 	if s.keys < 500 {

@@ -11,7 +11,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -75,19 +74,19 @@ func (d *Daemon) superviseChanges(ctx context.Context) {
 
 // Refresh makes a daemon look for a new running configuration, and returns the version that it uses then.
 func (c localDaemons) Refresh(ctx context.Context, daemon string) (version int, err error) {
-	version, err = c.client.Refresh(ctx, api.Daemon(daemon))
+	version, err = api.Refresh(api.Daemon(daemon)).Call(ctx, c.client)
 	return version, translateNotRunning(err)
 }
 
 // Changeover returns the version that rgmanager uses, and the services that do not run with it yet.
 func (c localDaemons) Changeover(ctx context.Context) (version int, pending []string, err error) {
-	changeover, err := c.client.Changeover(ctx)
+	changeover, err := api.GetChangeover.Call(ctx, c.client)
 	return changeover.Version, changeover.Services, translateNotRunning(err)
 }
 
 // ServiceOwners returns the nodes that own a service.
 func (c localDaemons) ServiceOwners(ctx context.Context) ([]cluster.NodeID, error) {
-	status, err := c.client.Status(ctx)
+	status, err := api.GetStatus.Call(ctx, c.client)
 	if err != nil {
 		return nil, translateNotRunning(err)
 	}
@@ -108,7 +107,7 @@ func owners(services []api.Service) (ids []cluster.NodeID) {
 // ActiveServices returns the services that may be active on some node, and the version that rgmanager goes by. While
 // rgmanager is starting, or does not manage the services, it returns the version 0 and no services.
 func (c localDaemons) ActiveServices(ctx context.Context) (version int, active []confchange.Service, err error) {
-	st, err := c.client.Status(ctx)
+	st, err := api.GetStatus.Call(ctx, c.client)
 	switch {
 	case unixhttp.IsStarting(err):
 		return 0, nil, nil
@@ -117,7 +116,7 @@ func (c localDaemons) ActiveServices(ctx context.Context) (version int, active [
 	case !isWorking(st):
 		return 0, nil, nil
 	}
-	changeover, err := c.client.Changeover(ctx)
+	changeover, err := api.GetChangeover.Call(ctx, c.client)
 	return st.ConfigVersion, activeServices(st, changeover.StaleDisks), translateNotRunning(err)
 }
 
@@ -173,7 +172,7 @@ func activeServices(st *api.Status, staleDisks []string) (active []confchange.Se
 
 // FenceDomain returns what fenced knows of the nodes.
 func (c localDaemons) FenceDomain(ctx context.Context) (configapply.FenceDomain, error) {
-	d, err := c.client.FenceDomain(ctx)
+	d, err := api.GetFenceDomain.Call(ctx, c.client)
 	domain := configapply.FenceDomain{Established: d.Established, Members: d.Members, Victims: d.Victims}
 	return domain, translateNotRunning(err)
 }
@@ -189,7 +188,7 @@ func (c localDaemons) SetMaintenance(
 	client := c.client.WithLimit(rpc.DefaultLimit)
 	by := "haobox: " + reason
 	nothingToEnd := func() error { return nil }
-	domain, err := client.FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, client)
 	setByOthers := !domain.MaintenanceUntil.IsZero() && domain.MaintenanceBy != by
 	switch {
 	case api.IsNotRunning(err):
@@ -199,7 +198,7 @@ func (c localDaemons) SetMaintenance(
 	case setByOthers, !domain.Established:
 		return nothingToEnd, nil
 	}
-	st, err := client.Status(ctx)
+	st, err := api.GetStatus.Call(ctx, client)
 	// client.SetMaintenance tells both rgmanager and fenced. If rgmanager gives no status or manages no services, only
 	// fenced is told, so this error is not a failure.
 	withServices := err == nil && isWorking(st)
@@ -207,12 +206,12 @@ func (c localDaemons) SetMaintenance(
 		if withServices {
 			_, err = client.SetMaintenance(ctx, mode)
 		} else {
-			_, err = client.SetFencingMaintenance(ctx, mode)
+			_, err = api.SetFencingMaintenance.Call(ctx, client, mode)
 		}
 		return err
 	}
 	end = func() error {
-		domain, err := client.FenceDomain(ctx)
+		domain, err := api.GetFenceDomain.Call(ctx, client)
 		if err == nil && domain.MaintenanceBy == by {
 			err = set(api.Maintenance{By: by}) // 0 seconds end the mode.
 		}
@@ -227,7 +226,7 @@ func (c localDaemons) SetMaintenance(
 
 // Disk returns what qdiskd sees.
 func (c localDaemons) Disk(ctx context.Context) (configapply.DiskStatus, error) {
-	disk, err := c.client.DiskStatus(ctx)
+	disk, err := api.GetDiskStatus.Call(ctx, c.client)
 	if disk.Unreachable { // What it saw last says nothing about the present.
 		disk.Master, disk.Visible = 0, nil
 	}
@@ -237,7 +236,7 @@ func (c localDaemons) Disk(ctx context.Context) (configapply.DiskStatus, error) 
 
 // CheckFenceByDisk returns nil if qdiskd could fence a member through the quorum disk now.
 func (c localDaemons) CheckFenceByDisk(ctx context.Context, node string) error {
-	return translateNotRunning(c.client.CheckFenceByDisk(ctx, node))
+	return translateNotRunning(api.CheckFenceByDisk.Call(ctx, c.client, api.DiskFence{Node: node}))
 }
 
 // translateNotRunning turns the client's error for a missing daemon into that of package configapply. It returns any
@@ -290,14 +289,14 @@ func (d *Daemon) checkReload(old, next *config.Config) error {
 
 // serveRefresh looks for a new running configuration, and answers with the version in use, or 0 without one. A new
 // configuration is posted to the daemon's loop, so the empty job waits until the loop has processed it.
-func (d *Daemon) serveRefresh(r *http.Request) (any, error) {
+func (d *Daemon) serveRefresh(ctx context.Context) (int, error) {
 	d.Refresh()
 	d.superviseChange()
 	conf := d.Conf()
 	if conf == nil {
 		return 0, nil
 	}
-	return conf.Version, d.Loop.Do(r.Context(), func() {})
+	return conf.Version, d.Loop.Do(ctx, func() {})
 }
 
 // TakeNext gives this daemon the file of an activation that is under way, before the others get it. qdiskd needs that

@@ -13,9 +13,9 @@
 //		...
 //		e.Watch(func(ev cluster.Event) { d.Loop.Post(func() { step(ev) }) })
 //		d.Loop.After(time.Second, tick)
-//		d.HandleFunc("GET /v1/nodes", func(w http.ResponseWriter, r *http.Request) {
-//			d.Loop.Do(r.Context(), func() { ... })
-//		})
+//		d.Handle(api.GetFenceNodes.Handle(func(ctx context.Context) ([]api.FenceNode, error) {
+//			return daemon.Ask(ctx, d.Loop, core.Nodes)
+//		}))
 //		d.OnReload(func(c *config.Config) { ... })
 //		d.OnSignal(func(sig os.Signal) { d.Stop(nil) })
 //		d.Ready("member of the fence domain")
@@ -219,26 +219,24 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 	if err := d.firstConfig(); err != nil {
 		return err
 	}
-	l, err := Listen(ctx, d.Env, api.Daemon(d.cfg.Name).Socket())
+	self := api.Daemon(d.cfg.Name)
+	l, err := Listen(ctx, d.Env, self.Socket())
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
 	}
 	removePIDFile := d.writePIDFile()
 	defer removePIDFile()
-	d.HandleFunc("GET /v1/dump", func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-		w.Write(d.Log.Dump())
-	})
-	d.HandleFunc("GET /v1/goroutines", serveGoroutines)
-	d.HandleFunc("GET /v1/ready", unixhttp.Answer(func(r *http.Request) (any, error) {
-		return nil, d.Loop.Do(r.Context(), func() {})
-	}))
-	d.HandleFunc("POST /v1/log", unixhttp.Take(d.Log.serve))
-	d.HandleFunc("POST /v1/reload", unixhttp.Answer(func(*http.Request) (any, error) {
-		d.Log.Reopen()
-		return nil, unixhttp.Refuse(http.StatusConflict, d.Reload())
-	}))
-	d.HandleFunc("POST /v1/refresh", unixhttp.Answer(d.serveRefresh))
+	d.Handle(
+		api.GetDump(self).Handle(func(context.Context) ([]byte, error) { return d.Log.Dump(), nil }),
+		api.CountGoroutines(self).Handle(countGoroutines),
+		api.Ping(self).Handle(func(ctx context.Context) error { return d.Loop.Do(ctx, func() {}) }),
+		api.WriteLog(self).Handle(d.Log.serve),
+		api.Reload(self).Handle(func(context.Context) error {
+			d.Log.Reopen()
+			return unixhttp.Refuse(http.StatusConflict, d.Reload())
+		}),
+		api.Refresh(self).Handle(d.serveRefresh),
+	)
 	started := d.DeferRoutes() // Until it is called, a request for an unknown route gets "still starting", not 404.
 	d.Loop.Post(func() {
 		if err := start(ctx, d); err != nil {
@@ -262,9 +260,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 }
 
 // serveGoroutines answers with the number of goroutines, because /proc does not show a leak of them.
-func serveGoroutines(w http.ResponseWriter, _ *http.Request) {
-	unixhttp.Reply(w, runtime.NumGoroutine())
-}
+func countGoroutines(context.Context) (int, error) { return runtime.NumGoroutine(), nil }
 
 // EndLimit limits how long a daemon may take to exit after Stop, and how long its
 // loop may take to notice a signal. Calls that still hang then end with the

@@ -9,7 +9,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -24,7 +23,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -116,12 +114,9 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 	var steps []string
 	reloaded := make(chan int, 1)
 	signals, ended := launch(t, env, Config{LineMax: 20, DumpMax: 30}, func(_ context.Context, d *Daemon) error {
-		d.HandleFunc("GET /v1/x", func(w http.ResponseWriter, r *http.Request) {
-			n := 0
-			if d.Loop.Do(r.Context(), func() { n = d.Conf().Version }) == nil {
-				unixhttp.Reply(w, n)
-			}
-		})
+		d.Handle(api.Query[int]{Route: "GET /v1/x"}.Handle(func(ctx context.Context) (int, error) {
+			return Ask(ctx, d.Loop, func() int { return d.Conf().Version })
+		}))
 		d.OnReload(func(c *config.Config) { reloaded <- c.Version })
 		d.OnStop(func() { steps = append(steps, "first") })
 		d.OnStop(func() { steps = append(steps, "second") })
@@ -145,7 +140,8 @@ func TestRun_LifeOfADaemon(t *testing.T) {
 	if info, err := env.FS.Stat(api.Fenced.Socket()); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("control socket: %v, %v", info, err)
 	}
-	if goroutines, err := api.NewClient(env.FS).Goroutines(t.Context(), api.Fenced); err != nil || goroutines < 2 {
+	goroutines, err := api.CountGoroutines(api.Fenced).Call(t.Context(), api.NewClient(env.FS))
+	if err != nil || goroutines < 2 {
 		t.Errorf("the daemon counts %d goroutines: %v", goroutines, err)
 	}
 	// A bad file changes nothing, a good one is taken and kept for others.
@@ -499,12 +495,13 @@ func TestClient_Lines(t *testing.T) {
 	t.Parallel()
 	env := newEnv(t, 1, "")
 	signals, ended := launch(t, env, Config{}, func(_ context.Context, d *Daemon) error {
-		d.HandleFunc("GET /v1/events", func(w http.ResponseWriter, r *http.Request) {
-			write := unixhttp.Stream(w)
+		numbers := api.Stream[int]{Route: "GET /v1/events"}
+		d.Handle(numbers.Handle(func(ctx context.Context, begin func() func(int) error) {
+			write := begin()
 			for i := 0; write(i) == nil && i < 2; i++ {
 			}
-			<-r.Context().Done()
-		})
+			<-ctx.Done()
+		}))
 		return nil
 	})
 	var got []string

@@ -136,8 +136,7 @@ func (d *Daemon) KeepDrills(e cluster.Engine) {
 	// The first view may have arrived before k.group was set, when step could not send yet.
 	_ = k.send() // It fails only if the cluster engine has failed.
 	d.OnReload(k.dropRemoved)
-	d.HandleFunc("GET /v1/drills", unixhttp.Answer(k.results))
-	d.HandleFunc("POST /v1/drills", unixhttp.Take(k.record))
+	d.Handle(api.GetDrills.Handle(k.results), api.RecordDrill.Handle(k.record))
 }
 
 // mergeJSON merges results in their JSON form.
@@ -221,7 +220,7 @@ func (k *drillKeeper) dropRemoved(conf *config.Config) {
 	}
 }
 
-func (k *drillKeeper) results(*http.Request) (any, error) {
+func (k *drillKeeper) results(context.Context) ([]api.DrillResult, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	all := []api.DrillResult{}
@@ -233,8 +232,8 @@ func (k *drillKeeper) results(*http.Request) (any, error) {
 	return all, nil
 }
 
-// record serves POST /v1/drills. It stores in.Result if that is set, and drops the results of the service in.Forget.
-func (k *drillKeeper) record(_ context.Context, in *api.DrillRecord) (any, error) {
+// record serves api.RecordDrill. It stores in.Result if that is set, and drops the results of the service in.Forget.
+func (k *drillKeeper) record(_ context.Context, in api.DrillRecord) error {
 	name := strings.TrimPrefix(in.Forget, "service:")
 	k.mu.Lock()
 	changed := k.latest.forget(func(service string) bool { return service == name })
@@ -243,7 +242,7 @@ func (k *drillKeeper) record(_ context.Context, in *api.DrillRecord) (any, error
 	}
 	k.mu.Unlock()
 	if !changed && in.Result == nil {
-		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("no drill of %.64q is recorded", name))
+		return unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("no drill of %.64q is recorded", name))
 	}
-	return nil, errors.Join(k.send(), k.save())
+	return errors.Join(k.send(), k.save())
 }

@@ -31,7 +31,7 @@ func askDisk(ctx context.Context, env platform.Env, limit time.Duration, st *api
 	if st == nil || !slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.QDisk && n.Qnetd == "" }) {
 		return nil
 	}
-	disk, err := api.NewClient(env.FS).WithLimit(limit).DiskStatus(ctx)
+	disk, err := api.GetDiskStatus.Call(ctx, api.NewClient(env.FS).WithLimit(limit))
 	if err != nil {
 		return nil
 	}
@@ -53,19 +53,19 @@ func GatherFacts(
 	f.Disk = askDisk(ctx, env, limit, node.Status)
 	f.StaysOut = stayout.Current(env.FS)
 	client := api.NewClient(env.FS).WithLimit(limit)
-	f.Domain, f.Fenced = client.FenceDomain(ctx)
+	f.Domain, f.Fenced = api.GetFenceDomain.Call(ctx, client)
 	f.Domain.MaintenanceUntil = f.Domain.MaintenanceUntil.Local() // The status shows it in the local time zone.
 	if f.Fenced == nil {
-		f.Nodes, f.Fenced = client.FenceNodes(ctx)
+		f.Nodes, f.Fenced = api.GetFenceNodes.Call(ctx, client)
 	}
 	// The history of attempts is needed only while a node has to be fenced.
 	if slices.ContainsFunc(f.Nodes, func(n api.FenceNode) bool { return n.State == api.NodeVictim }) {
-		f.History, f.Fenced = client.FenceHistory(ctx)
+		f.History, f.Fenced = api.GetFenceHistory.Call(ctx, client)
 	}
 	if f.Fenced == nil {
 		// Without an answer, the fencing of no node counts as tested, and no drill is shown.
-		f.Proofs, _ = client.Proofs(ctx)
-		f.Drills, _ = client.Drills(ctx)
+		f.Proofs, _ = api.GetProofs.Call(ctx, client)
+		f.Drills, _ = api.GetDrills.Call(ctx, client)
 		f.Reports = AskReports(ctx, env, limit)
 	}
 	if f.Status != nil {
@@ -98,7 +98,8 @@ func askSchedule(
 ) func(whatif.Departure) whatif.Forecast {
 	var known map[string]whatif.Forecast
 	if len(all) > 0 && st.Layout != nil {
-		known, _ = client.Forecasts(ctx, all) // After an error, each forecast is a gap.
+		// After an error, each forecast is a gap.
+		known, _ = api.GetForecasts.Call(ctx, client, api.ForecastRequest{Departures: all})
 	}
 	for _, forecast := range known {
 		for i, gap := range forecast.Gaps {

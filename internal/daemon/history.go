@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"io/fs"
-	"net/http"
 	"os"
 	"path"
 	"time"
@@ -15,7 +14,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -59,11 +57,7 @@ func (d *Daemon) OpenHistory() *History {
 	h := &History{d: d, file: history.File(d.cfg.Name, d.Conf().Name), loop: StartLoop(ctx, d.Env.Clock)}
 	h.loop.Post(h.load)
 	d.Events.Subscribe(h.loop, func(e api.Event) bool { return history.Keeps(e.Kind) }, h.record)
-	d.HandleFunc("GET /v1/past", unixhttp.Answer(func(r *http.Request) (any, error) {
-		q := r.URL.Query()
-		return h.Events(r.Context(),
-			api.EventQuery{Kind: api.EventKind(q.Get("kind")), Node: q.Get("node"), Service: q.Get("service")})
-	}))
+	d.Handle(api.GetEvents(api.Daemon(d.cfg.Name)).Handle(h.Events))
 	d.OnStop(func() { h.flush(); cancel() })
 	return h
 }
@@ -108,11 +102,7 @@ func (h *History) record(events []api.Event) {
 // Events returns the events that q selects, oldest first. It must not be called in the
 // daemon's loop.
 func (h *History) Events(ctx context.Context, q api.EventQuery) ([]api.Event, error) {
-	events := make(chan []api.Event, 1)
-	if err := h.loop.Do(ctx, func() { events <- h.log.Events(q) }); err != nil {
-		return nil, err
-	}
-	return <-events, nil
+	return Ask(ctx, h.loop, func() []api.Event { return h.log.Events(q) })
 }
 
 // Read calls read with the log, which it must neither change nor keep. It must not be called in the daemon's loop.

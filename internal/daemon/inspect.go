@@ -214,7 +214,7 @@ func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
 	if in.conf.Quorumd == nil {
 		return nil
 	}
-	status, err := api.NewClient(in.env.FS).WithLimit(inspectLimit).DiskStatus(ctx)
+	status, err := api.GetDiskStatus.Call(ctx, api.NewClient(in.env.FS).WithLimit(inspectLimit))
 	s := selfcheck.Qdiskd{DiskStatus: status}
 	if api.IsNotRunning(err) {
 		s.NoStatusReason = "is not running"
@@ -325,7 +325,7 @@ func (w *loopWatch) daemonHangs(ctx context.Context, env platform.Env, d api.Dae
 	}
 	return w.hangs(ctx, func(ctx context.Context) error {
 		// The client's own limit must be longer than that of ctx, because hangs counts only the end of ctx as silence.
-		return api.NewClient(env.FS).WithLimit(2*answerLimit).Ping(ctx, d)
+		return api.Ping(d).Call(ctx, api.NewClient(env.FS).WithLimit(2*answerLimit))
 	})
 }
 

@@ -211,10 +211,10 @@ func dropped(n int) string {
 }
 
 // serve takes a line from a program that has no log of its own: clulog(8).
-func (l *Log) serve(_ context.Context, in *api.LogLine) (any, error) {
+func (l *Log) serve(_ context.Context, in api.LogLine) error {
 	level, _ := platform.ParseLevel(strconv.Itoa(in.Severity)) // An unknown severity counts as info.
 	l.Line(level, in.Text)
-	return nil, nil
+	return nil
 }
 
 // cut is the first most bytes of s.

@@ -69,6 +69,15 @@ func (l *Loop) Do(ctx context.Context, f func()) error {
 	}
 }
 
+// Ask is [Loop.Do] for a function with a result. After an error, it returns the zero value.
+func Ask[T any](ctx context.Context, l *Loop, f func() T) (T, error) {
+	var result, zero T
+	if err := l.Do(ctx, func() { result = f() }); err != nil {
+		return zero, err // f may still write result.
+	}
+	return result, nil
+}
+
 // After runs f in the loop after d. Calling stop in the loop guarantees that f will not run later. stop is not safe
 // to call from another goroutine while the loop is running.
 func (l *Loop) After(d time.Duration, f func()) (stop func()) {

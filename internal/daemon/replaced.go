@@ -117,7 +117,7 @@ func askReplaced(ctx context.Context, env platform.Env) []string {
 	if env.Getenv(confinedVariable) == "" {
 		return Replaced(env)
 	}
-	daemons, err := api.NewClient(env.FS).ReplacedDaemons(ctx)
+	daemons, err := api.GetReplacedDaemons.Call(ctx, api.NewClient(env.FS))
 	if err != nil {
 		return Replaced(env)
 	}

@@ -8,7 +8,6 @@ package daemon
 
 import (
 	"context"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -18,7 +17,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -77,7 +75,7 @@ func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Devic
 	d.OnStop(func() { cancel(); go r.inspector.links.stats.Close(); go r.inspector.cmap.Close() })
 	d.record("that the cluster is running", d.cfg.ConfigApply.NoteRunning)
 	d.OnStop(func() { d.record("that the cluster has stopped", d.cfg.ConfigApply.NoteStopped) })
-	d.HandleFunc("GET /v1/reports", unixhttp.Answer(func(*http.Request) (any, error) {
+	d.Handle(api.GetNodeReports.Handle(func(context.Context) ([]api.NodeReport, error) {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		return r.board.Reports(d.Env.Clock.Now()), nil
@@ -185,7 +183,7 @@ func (r *reporter) repeat() {
 // AskReports returns the reports that fenced of this node has. It returns nil if fenced is not
 // running, and an empty list if it does not answer.
 func AskReports(ctx context.Context, env platform.Env, limit time.Duration) []api.NodeReport {
-	all, err := api.NewClient(env.FS).WithLimit(limit).NodeReports(ctx)
+	all, err := api.GetNodeReports.Call(ctx, api.NewClient(env.FS).WithLimit(limit))
 	if api.IsNotRunning(err) {
 		return nil
 	}

@@ -50,7 +50,7 @@ const rivalsLimit = 6 * time.Second
 // AskRivals returns what the rgmanagers of the other nodes find, and with local also that of
 // this node. It returns nothing if rgmanager is not running.
 func AskRivals(ctx context.Context, env platform.Env, local bool) (out []api.Finding) {
-	all, err := api.NewClient(env.FS).WithLimit(rivalsLimit).Rivals(ctx)
+	all, err := api.GetRivals.Call(ctx, api.NewClient(env.FS).WithLimit(rivalsLimit))
 	if api.IsNotRunning(err) {
 		return nil
 	}

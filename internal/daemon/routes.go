@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -16,10 +17,14 @@ import (
 // first thing that its event loop runs. Our choice: fenced waits as long for the engine.
 const startLimit = 3 * time.Second
 
-// HandleFunc answers requests on the control socket, by a pattern of http.ServeMux ("GET /v1/nodes"). Handlers run in
-// goroutines of their own: use Loop.Do in them. Call it from the start function, or while DeferRoutes is in effect.
-func (d *Daemon) HandleFunc(pattern string, f func(http.ResponseWriter, *http.Request)) {
-	d.mux.HandleFunc(pattern, f)
+// Handle answers calls on the control socket. Handlers run in goroutines of their own: use Loop.Do or [Ask] in them.
+// Call it from the start function, or while DeferRoutes is in effect.
+func (d *Daemon) Handle(rows ...api.Row) { handle(d.mux, rows...) }
+
+func handle(mux *http.ServeMux, rows ...api.Row) {
+	for _, row := range rows {
+		mux.Handle(row.Route, row.Serve)
+	}
 }
 
 // DeferRoutes announces that the daemon adds more routes after its start function has returned. Call done when it has.

@@ -19,7 +19,9 @@ import (
 func TestRoute_WhileStarting(t *testing.T) {
 	t.Parallel()
 	env := newEnv(t, 1, "")
-	reply := func(w http.ResponseWriter, _ *http.Request) { unixhttp.Reply(w, nil) }
+	row := func(route string) api.Row {
+		return api.Signal{Route: route}.Handle(func(context.Context) error { return nil })
+	}
 	proceed, addLate, ended := make(chan struct{}), make(chan func(), 1), make(chan error, 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
@@ -29,9 +31,9 @@ func TestRoute_WhileStarting(t *testing.T) {
 			case <-proceed:
 			case <-ctx.Done():
 			}
-			d.HandleFunc("GET /v1/early", reply)
+			d.Handle(row("GET /v1/early"))
 			done := d.DeferRoutes()
-			addLate <- func() { d.HandleFunc("GET /v1/late", reply); done() }
+			addLate <- func() { d.Handle(row("GET /v1/late")); done() }
 			return nil
 		})
 	}()
@@ -51,7 +53,7 @@ func TestRoute_WhileStarting(t *testing.T) {
 	}
 
 	platformtest.Eventually(t, "the log of a daemon that is starting", func() error {
-		_, err := client.Dump(ctx, api.Fenced)
+		_, err := api.GetDump(api.Fenced).Call(ctx, client)
 		return err
 	})
 	expect("while the start function hangs", "/v1/early", http.StatusServiceUnavailable)

@@ -23,7 +23,7 @@ const noticeLimit = 3 * time.Second
 // tellFenced makes fenced use a new password at once. The error is ignored, because fenced also looks for changes by
 // itself.
 func tellFenced(ctx context.Context, env platform.Env) {
-	_ = api.NewClient(env.FS).WithLimit(noticeLimit).RefreshSecrets(context.WithoutCancel(ctx))
+	_ = api.RefreshSecrets.Call(context.WithoutCancel(ctx), api.NewClient(env.FS).WithLimit(noticeLimit), struct{}{})
 }
 
 // ShareSecrets returns the handler of keystore.Share, which merges another member's secrets into those of this node.

@@ -16,7 +16,6 @@ package daemon
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -65,21 +64,16 @@ func ServeUnconfined(ctx context.Context, env platform.Env) error {
 	if err != nil {
 		return fmt.Errorf("open the control socket: %w", err)
 	}
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /v1/ready", func(w http.ResponseWriter, _ *http.Request) { unixhttp.Reply(w, nil) })
-	mux.HandleFunc("POST /v2/run", func(w http.ResponseWriter, r *http.Request) {
-		var q api.RunRequest
-		if err := json.NewDecoder(r.Body).Decode(&q); err != nil {
-			unixhttp.Fail(w, http.StatusBadRequest, fmt.Errorf("read the request's JSON: %w", err))
-			return
-		}
-		unixhttp.Reply(w, runUnconfined(r.Context(), env.Runner, q))
-	})
-	mux.HandleFunc("GET /v1/goroutines", serveGoroutines)
 	ownProgram() // Remember the program's path now, before an update can rename the file.
-	mux.HandleFunc("GET /v1/replaced", func(w http.ResponseWriter, _ *http.Request) {
-		unixhttp.Reply(w, Replaced(env))
-	})
+	mux := http.NewServeMux()
+	handle(mux,
+		api.Ping(api.Agents).Handle(func(context.Context) error { return nil }),
+		api.RunProgram.Handle(func(ctx context.Context, q api.RunRequest) (api.RunResult, error) {
+			return runUnconfined(ctx, env.Runner, q), nil
+		}),
+		api.CountGoroutines(api.Agents).Handle(countGoroutines),
+		api.GetReplacedDaemons.Handle(func(context.Context) ([]string, error) { return Replaced(env), nil }),
+	)
 	_, _ = sd.SdNotify(false, sd.SdNotifyReady) // If it fails, systemd reports that the start has timed out.
 	watchdog := systemd.OpenWatchdog(env.Getenv)
 	if startedBySystemd(env) {
@@ -135,7 +129,7 @@ func (r *unconfinedRunner) confined(ctx context.Context, cmd platform.Cmd, why e
 // Run runs cmd. Result.Confined says that it had to be in the sandbox.
 func (r *unconfinedRunner) Run(ctx context.Context, cmd platform.Cmd) (platform.Result, error) {
 	c := api.NewClient(r.env.FS).WithLimit(readyLimit)
-	if err := c.Ping(ctx, api.Agents); err != nil {
+	if err := api.Ping(api.Agents).Call(ctx, c); err != nil {
 		return r.confined(ctx, cmd, err)
 	}
 	q := api.RunRequest{
@@ -155,7 +149,7 @@ func (r *unconfinedRunner) Run(ctx context.Context, cmd platform.Cmd) (platform.
 	if cmd.Limit > 0 {
 		c.Limit = cmd.Limit + cmd.Grace + answerMargin
 	}
-	a, err := c.RunProgram(ctx, q)
+	a, err := api.RunProgram.Call(ctx, c, q)
 	var refused *unixhttp.Error
 	switch {
 	case ctx.Err() != nil:

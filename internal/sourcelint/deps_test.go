@@ -446,10 +446,7 @@ var impure = []string{
 }
 
 // routeTables are the packages that may spell out a route of our control sockets.
-var routeTables = []string{
-	"internal/api", "internal/daemon", "applets/fenced/fencedhost", "applets/qdiskd/qdiskdhost",
-	"applets/rgmanager/rgmanagerhost", "applets/fence_zvm/smapid", "internal/util/rpc",
-}
+var routeTables = []string{"internal/api", "applets/fence_zvm/smapid", "internal/util/rpc"}
 
 // selfStarters are the packages that may start our own binary, with what they start. All others call the function.
 var selfStarters = map[string]string{
@@ -486,7 +483,7 @@ func sourceFault(pkg string, n ast.Node) string {
 	case (text == "context.WithTimeout" || strings.HasSuffix(text, "Clock.After")) && runsAgents.MatchString(pkg):
 		return text + " counts a pause of this process: use platform.WithLimit or platform.AfterLimit"
 	case route.MatchString(text) && !slices.Contains(routeTables, pkg):
-		return text + " is a route: call its method of api.Client"
+		return text + " is a route: use its api.Call"
 	case (text == "os.Executable" || text == `"/proc/self/exe"`) && selfStarters[pkg] == "":
 		return text + " would run one of our commands: call its function"
 	}

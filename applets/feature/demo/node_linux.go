@@ -123,8 +123,8 @@ func bridgePort(guest string) string { return "v" + guest }
 
 // answers reports whether fenced, rgmanager and ricci's worker have started on the node.
 func (m *member) answers(ctx context.Context) bool {
-	_, fencedErr := m.daemons.FenceDomain(ctx)
-	_, rgmanagerErr := m.daemons.Status(ctx)
+	_, fencedErr := api.GetFenceDomain.Call(ctx, m.daemons)
+	_, rgmanagerErr := api.GetStatus.Call(ctx, m.daemons)
 	_, workerErr := os.Stat(m.dir + "/r/haobox/node.sock")
 	return errors.Join(fencedErr, rgmanagerErr, workerErr) == nil
 }

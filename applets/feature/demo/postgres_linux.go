@@ -242,7 +242,8 @@ func (d *database) begin(ctx, lifetime context.Context) error {
 		return err
 	}
 	if err := d.eventually(ctx, first.name+" is promoted", func() bool {
-		a, err := first.daemons.Promote(ctx, api.Promote{Service: "db", Node: first.name, By: "the demo"})
+		a, err := api.PromoteNode.Call(ctx, first.daemons,
+			api.Promote{Service: "db", Node: first.name, By: "the demo"})
 		return err == nil && a.Code == api.ResultOK
 	}); err != nil {
 		return err
@@ -254,7 +255,7 @@ func (d *database) begin(ctx, lifetime context.Context) error {
 func (d *database) awaitPair(ctx context.Context, primary *member) error {
 	var db *api.Service
 	if err := d.eventually(ctx, primary.name+" has a synchronous standby", func() bool {
-		st, err := d.nodes[0].daemons.Status(ctx)
+		st, err := api.GetStatus.Call(ctx, d.nodes[0].daemons)
 		if err != nil {
 			return false
 		}
@@ -286,7 +287,7 @@ func (d *database) playAct(ctx, lifetime context.Context, do func() error, prima
 	off := d.nodes[1]
 	if !off.isAlive() {
 		if err := d.eventually(ctx, "the cluster has noticed", func() bool {
-			in, err := primary.daemons.FenceDomain(ctx)
+			in, err := api.GetFenceDomain.Call(ctx, primary.daemons)
 			return err == nil && len(in.Members) == 1 && len(in.Victims) == 0
 		}); err != nil {
 			return err

@@ -166,11 +166,11 @@ func (r *tour) askWhy(ctx context.Context) error {
 
 // hasTakenOver reports whether n2 has finished fencing n1, and runs a service that passes its health check.
 func (r *tour) hasTakenOver(ctx context.Context) bool {
-	domain, err := r.n2.daemons.FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, r.n2.daemons)
 	if err != nil || len(domain.Victims) > 0 {
 		return false
 	}
-	st, err := r.n2.daemons.Status(ctx)
+	st, err := api.GetStatus.Call(ctx, r.n2.daemons)
 	if err != nil {
 		return false
 	}

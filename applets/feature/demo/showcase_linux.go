@@ -108,7 +108,7 @@ func (s *showcase) conf(x *scene) string {
 
 // isSettled reports whether each service runs on the node that it prefers.
 func (s *showcase) isSettled(ctx context.Context) bool {
-	st, err := s.nodes[0].daemons.Status(ctx)
+	st, err := api.GetStatus.Call(ctx, s.nodes[0].daemons)
 	if err != nil {
 		return false
 	}

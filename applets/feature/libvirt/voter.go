@@ -23,7 +23,7 @@ import (
 func Follow(ctx context.Context, env platform.Env, undelivered func(error)) error {
 	report := func(q api.VoteRequest) {
 		q.Voter = voterName
-		err := api.NewClient(env.FS).Vote(ctx, q)
+		err := api.Vote.Call(ctx, api.NewClient(env.FS), q)
 		e, refused := errors.AsType[*unixhttp.Error](err)
 		notANode := refused && e.Status == http.StatusNotFound && q.Name != ""
 		if notANode {

@@ -146,7 +146,7 @@ func (l *leader) release(ctx context.Context, node string) error {
 	if !l.roll.Node(node).Standby {
 		return nil
 	}
-	st, err := l.daemons.Status(ctx)
+	st, err := api.GetStatus.Call(ctx, l.daemons)
 	if err != nil || st.Node(node) == nil { // A node that was removed from the cluster has no standby to end.
 		return err
 	}

@@ -194,7 +194,8 @@ func (l *leader) findRetry(ctx context.Context, service, node string) move {
 	}
 	for _, to := range destinations(l.roll, st) {
 		for _, candidate := range append([]api.Service{*stuck}, movable(st, node)...) {
-			plan, err := l.daemons.Plan(ctx, moveAction(candidate.Name)+" "+candidate.Name+" "+to)
+			plan, err := api.GetPlan.Call(ctx, l.daemons,
+				api.PlanRequest{Event: moveAction(candidate.Name) + " " + candidate.Name + " " + to})
 			if err == nil && movesCleanly(plan, service, node, to) {
 				return move{candidate.Name, to}
 			}
@@ -287,8 +288,8 @@ func (l *leader) steer(ctx context.Context, node string) error {
 
 // requestMove has a service relocated or migrated, and waits for the result. Any goroutine may call it.
 func (l *leader) requestMove(ctx context.Context, action, service string, to *api.Node) error {
-	a, err := l.daemons.WithLimit(l.limit).
-		Request(ctx, api.Request{Service: service, Action: action, Target: to.ID})
+	a, err := api.RequestService.Call(ctx, l.daemons.WithLimit(l.limit),
+		api.Request{Service: service, Action: action, Target: to.ID})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		err = timeout{err}
@@ -307,7 +308,7 @@ func (l *leader) requestMove(ctx context.Context, action, service string, to *ap
 func (l *leader) nextMove(
 	ctx context.Context, st *api.Status, node string, tried map[string]bool,
 ) (service, to string, err error) {
-	standby, err := l.daemons.Plan(ctx, "standby "+node)
+	standby, err := api.GetPlan.Call(ctx, l.daemons, api.PlanRequest{Event: "standby " + node})
 	if err != nil {
 		return "", "", fmt.Errorf("ask rgmanager what would move: %w", err)
 	}
@@ -317,7 +318,8 @@ func (l *leader) nextMove(
 		after := (&api.Status{Services: standby.After}).Service(g.Name)
 		wouldMoveTwice := after != nil && awaitsTurn(l.roll, after.OwnerName)
 		for _, to := range destinations(l.roll, st) {
-			plan, err := l.daemons.Plan(ctx, moveAction(g.Name)+" "+g.Name+" "+to)
+			plan, err := api.GetPlan.Call(ctx, l.daemons,
+				api.PlanRequest{Event: moveAction(g.Name) + " " + g.Name + " " + to})
 			if err != nil {
 				return "", "", fmt.Errorf("ask rgmanager where %s could run: %w", status.Short(g.Name), err)
 			}

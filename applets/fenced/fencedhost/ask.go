@@ -46,16 +46,17 @@ func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error)
 	client := api.NewClient(h.d.Env.FS).WithLimit(fenced.AskLimit)
 	switch q := q.(type) {
 	case fenced.Weight:
-		weight, err := client.WithLimit(fenced.AskLimit+q.Wait).Weight(ctx, int(q.Known), q.Wait)
-		return uint32(weight), askError(err)
+		client = client.WithLimit(fenced.AskLimit + q.Wait)
+		answer, err := api.GetWeight.Call(ctx, client, api.WeightQuery{Known: int(q.Known), Wait: q.Wait})
+		return uint32(answer.Weight), askError(err)
 	case fenced.DiskMaster:
-		disk, err := client.DiskStatus(ctx)
+		disk, err := api.GetDiskStatus.Call(ctx, client)
 		return uint32(disk.Master), askError(err)
 	case fenced.DiskNext:
-		disk, err := client.DiskStatus(ctx)
+		disk, err := api.GetDiskStatus.Call(ctx, client)
 		return bit(disk.NextInLine), askError(err)
 	case fenced.HandOver:
-		return 0, askError(client.Shutdown(ctx, api.Shutdown{}))
+		return 0, askError(api.ShutDown.Call(ctx, client, api.Shutdown{}))
 	case fenced.SpareVotes:
 		ctx, cancel := context.WithTimeout(ctx, fenced.AskLimit)
 		defer cancel()

@@ -80,13 +80,3 @@ func (b loginBudget) EndLogin(_ context.Context, in api.LoginResult) error {
 	b.h.endTurn(fencing.LoginEnded{Login: login, Verdict: in.Verdict})
 	return nil
 }
-
-// wantLogin and loginEnded handle POST /v1/login and /v1/login-ended, with which other processes of this node take
-// their turns.
-func (h *daemonHost) wantLogin(ctx context.Context, in *api.LoginRequest) (any, error) {
-	return loginBudget{h}.BeginLogin(ctx, *in)
-}
-
-func (h *daemonHost) loginEnded(ctx context.Context, in *api.LoginResult) (any, error) {
-	return nil, loginBudget{h}.EndLogin(ctx, *in)
-}

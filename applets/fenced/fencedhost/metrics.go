@@ -3,7 +3,6 @@
 package fencedhost
 
 import (
-	"net/http"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -31,15 +30,8 @@ func (all attempts) count(events []api.Event) {
 	}
 }
 
-// serveMetrics answers GET /v1/metrics.
-func (h *daemonHost) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	var page *unixhttp.Metrics
-	err := h.d.Loop.Do(r.Context(), func() { page = metrics(h.Core().Info(), h.attempts) })
-	if err != nil {
-		return // The client has gone, or the daemon is ending.
-	}
-	page.Reply(w)
-}
+// metricsPage returns the metrics. It runs in the loop.
+func (h *daemonHost) metricsPage() []byte { return metrics(h.Core().Info(), h.attempts).Bytes() }
 
 // metrics returns fenced's page for Prometheus. Each Sample belongs to the last Family before it.
 func metrics(domain api.FenceDomain, tried attempts) *unixhttp.Metrics {

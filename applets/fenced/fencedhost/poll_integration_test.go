@@ -110,13 +110,13 @@ func TestPoll_AsksWhatDecides(t *testing.T) {
 		}
 	}
 	wait("a member of the domain", func() bool {
-		in, err := fenced.FenceDomain(ctx)
+		in, err := api.GetFenceDomain.Call(ctx, fenced)
 		return err == nil && in.Established
 	})
 	reload := func(race string) {
 		t.Helper()
 		conf(race)
-		if err := fenced.Reload(ctx, api.Fenced); err != nil {
+		if err := api.Reload(api.Fenced).Call(ctx, fenced); err != nil {
 			t.Fatal(err)
 		}
 	}

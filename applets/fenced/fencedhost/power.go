@@ -9,6 +9,7 @@
 package fencedhost
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -104,15 +105,14 @@ func (c *powerCache) get(clock platform.Clock, node string, ask func(node string
 
 // servePower answers whether a missing node has power. Every user may ask, so it refuses to run the fence agents for a
 // node that is a member of the fence domain.
-func (h *daemonHost) servePower(r *http.Request) (any, error) {
-	name := r.URL.Query().Get("node")
+func (h *daemonHost) servePower(ctx context.Context, name string) (api.Power, error) {
 	var nodes []api.FenceNode
-	if err := h.inLoop(r.Context(), func() { nodes = h.Core().Nodes() }); err != nil {
-		return nil, err
+	if err := h.inLoop(ctx, func() { nodes = h.Core().Nodes() }); err != nil {
+		return "", err
 	}
 	isMember := func(n api.FenceNode) bool { return n.Name == name && n.State == api.NodeMember }
 	if h.d.Conf().Node(name) == nil || slices.ContainsFunc(nodes, isMember) {
-		return nil, unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not a missing node", name))
+		return "", unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("%.64q is not a missing node", name))
 	}
 	return h.power.get(h.d.Env.Clock, name, h.askPower), nil
 }

@@ -77,9 +77,9 @@ func (h *daemonHost) loadProofs() {
 // takeProof takes a proof that fence_check or fence_node has made, and has the core send it to all nodes. fence_check
 // sets in.Wait, to get its answer only when they have it. fence_node does not, because corosync delivers nothing
 // until it has noticed that the fenced node is gone.
-func (h *daemonHost) takeProof(ctx context.Context, in *api.ProofRequest) (any, error) {
+func (h *daemonHost) takeProof(ctx context.Context, in api.ProofRequest) error {
 	if err := h.identity.check().Err(); err != nil {
-		return nil, unixhttp.Refuse(http.StatusConflict, err)
+		return unixhttp.Refuse(http.StatusConflict, err)
 	}
 	var refused error
 	err := h.inLoop(ctx, func() {
@@ -87,14 +87,14 @@ func (h *daemonHost) takeProof(ctx context.Context, in *api.ProofRequest) (any, 
 		h.Step(fencing.Proved{Proof: in.Proof})
 	})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if in.Wait {
 		if err := h.awaitProofDelivery(ctx); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	return nil, unixhttp.Refuse(http.StatusConflict, refused) // This is nil if refused is.
+	return unixhttp.Refuse(http.StatusConflict, refused) // This is nil if refused is.
 }
 
 // awaitProofDelivery waits until the proofs of this node have reached all nodes. It gives up after saveLimit, which is

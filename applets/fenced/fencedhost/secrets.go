@@ -15,7 +15,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -34,7 +33,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -148,10 +146,10 @@ func (h *daemonHost) shareSecrets() {
 	}
 	h.secrets.logged = h.Now()
 	h.noticeSecrets()
-	h.d.HandleFunc("POST /v2/secrets/refresh", unixhttp.Answer(func(*http.Request) (any, error) {
+	h.d.Handle(api.RefreshSecrets.Handle(func(context.Context, struct{}) error {
 		h.noticeSecrets()
 		h.checkSecrets()
-		return struct{}{}, nil
+		return nil
 	}))
 	h.d.OnReload(func(*config.Config) { h.secrets.request() })
 	h.secrets.request()

@@ -3,11 +3,10 @@
 package fencedhost
 
 import (
-	"net/http"
+	"context"
 	"slices"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // maxQueue is how many objects may wait for one reader of a stream; a reader
@@ -68,11 +67,11 @@ func (h *daemonHost) publish() {
 
 // stream writes the present state and then each change, until the reader goes. It runs in the goroutine of the
 // request. It subscribes and queues the present state in one turn of the loop, so that no change is missed.
-func (h *daemonHost) stream(w http.ResponseWriter, r *http.Request, sub *subscriber) {
+func stream[T any](ctx context.Context, h *daemonHost, sub *subscriber, begin func() func(T) error) {
 	sub.queue = make(chan any, maxQueue)
 	// This is needed after an error of Do too, because the loop then still subscribes, only later.
 	defer h.d.Loop.Post(func() { delete(h.subscribers, sub) })
-	err := h.d.Loop.Do(r.Context(), func() {
+	err := h.d.Loop.Do(ctx, func() {
 		h.subscribers[sub] = true
 		if sub.history {
 			sub.knownOps = h.Core().History()
@@ -88,16 +87,16 @@ func (h *daemonHost) stream(w http.ResponseWriter, r *http.Request, sub *subscri
 	if err != nil {
 		return
 	}
-	write := unixhttp.Stream(w)
+	write := begin()
 	for {
 		select {
-		case <-r.Context().Done():
+		case <-ctx.Done():
 			return
 		case v, open := <-sub.queue:
 			if !open {
 				return
 			}
-			err = write(v)
+			err = write(v.(T))
 			if err != nil {
 				return
 			}

@@ -5,13 +5,12 @@ package fencedhost
 import (
 	"context"
 	"log/slog"
-	"net/http"
-	"net/http/httptest"
 	"testing"
 	"time"
 
 	"github.com/haobox/haobox/applets/fenced"
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/enginetest"
 	"github.com/haobox/haobox/internal/daemon"
@@ -51,7 +50,7 @@ func TestStream_ForgetsAReaderThatLeavesEarly(t *testing.T) {
 	loop.Post(func() { <-busy })
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	h.streamNodes(httptest.NewRecorder(), httptest.NewRequestWithContext(ended, http.MethodGet, "/", nil))
+	h.streamNodes(ended, func() func(api.FenceNode) error { return func(api.FenceNode) error { return nil } })
 	close(busy)
 
 	var left int

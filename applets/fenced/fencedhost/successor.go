@@ -32,7 +32,7 @@ func (h *daemonHost) voteAfterSuccessors(v fencing.Vote) {
 	// node may be a successor, so it acts at once.
 	vote := func() { h.Vote(v) }
 	go func() {
-		st, err := api.NewClient(h.d.Env.FS).WithLimit(successorHeadStart).Status(h.ctx)
+		st, err := api.GetStatus.Call(h.ctx, api.NewClient(h.d.Env.FS).WithLimit(successorHeadStart))
 		if err == nil && hasOnlyOtherSuccessors(st.Services, v.Node, self.Name) {
 			h.d.Loop.Post(func() { h.d.Loop.After(successorHeadStart, vote) })
 		} else {

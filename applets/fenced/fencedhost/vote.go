@@ -21,20 +21,20 @@ import (
 
 // vote serves an external voter, such as "haobox vote". A voter is a program that reports a node's failure before
 // corosync notices it. Its vote is such a report, and has nothing to do with the votes of quorum.
-func (h *daemonHost) vote(ctx context.Context, in *api.VoteRequest) (any, error) {
+func (h *daemonHost) vote(ctx context.Context, in api.VoteRequest) error {
 	if err := in.Check(); err != nil {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+		return unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	conf := h.d.Conf()
 	if !conf.FenceDaemon.Events {
-		return nil, unixhttp.Refuse(http.StatusConflict,
+		return unixhttp.Refuse(http.StatusConflict,
 			errors.New(`cluster.conf has fence_events="0": remove it to use voters`))
 	}
 	v := fencing.Vote{Verb: in.Verb, Node: h.engine.Local().ID, Voter: in.Voter}
 	if in.Name != "" { // Without a name, the report is about this node.
 		v.Node = nodeOf(conf, in.Name)
 		if v.Node == 0 {
-			return nil, unixhttp.Refuse(http.StatusNotFound,
+			return unixhttp.Refuse(http.StatusNotFound,
 				fmt.Errorf("%.64q is neither a node nor the port of a node's fence device", in.Name))
 		}
 	}
@@ -43,16 +43,16 @@ func (h *daemonHost) vote(ctx context.Context, in *api.VoteRequest) (any, error)
 	untrusted := method.UntrustedAgent(conf, conf.NodeByID(int(v.Node)), h.IsBuiltin)
 	aboutRelocation := v.Verb == api.VoteMoving || v.Verb == api.VoteArrived
 	if untrusted != "" && !aboutRelocation {
-		return nil, unixhttp.Refuse(http.StatusConflict, errors.New(method.OptInHint(untrusted)))
+		return unixhttp.Refuse(http.StatusConflict, errors.New(method.OptInHint(untrusted)))
 	}
 	// VoteFailed gets the node switched off at once. That must not happen if its fence devices could not prove
 	// afterwards that it is off.
 	for _, watcher := range *h.hypervisors.Load() {
 		if v.Verb == api.VoteFailed && !watcher.CanProveOff(ctx, v.Node, v.Voter) {
-			return nil, nil // The report is dropped, and the watcher has logged why. The node is fenced as usual.
+			return nil // The report is dropped, and the watcher has logged why. The node is fenced as usual.
 		}
 	}
-	return nil, h.inLoop(ctx, func() { h.Vote(v) })
+	return h.inLoop(ctx, func() { h.Vote(v) })
 }
 
 // nodeOf finds a node by its name or by what its fence device calls it. It returns 0 if there is none.

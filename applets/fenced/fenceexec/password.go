@@ -110,7 +110,7 @@ func (p *Passwords) awaitTurn(ctx context.Context, want api.LoginRequest) (api.L
 	if p.noTurns {
 		limit = reportLimit // That is enough to hear of a refusal.
 	}
-	turn, err := p.Fenced.WithLimit(limit).BeginLogin(ctx, want)
+	turn, err := api.BeginLogin.Call(ctx, p.Fenced.WithLimit(limit), want)
 	switch {
 	case err != nil && p.Routine:
 		return turn, fmt.Errorf("wait for other logins to finish: %w", err)
@@ -123,5 +123,5 @@ func (p *Passwords) awaitTurn(ctx context.Context, want api.LoginRequest) (api.L
 // endTurn ends a turn, also for a check that is being stopped.
 func (p *Passwords) endTurn(ctx context.Context, end api.LoginResult) {
 	// Without fenced there is nobody to tell.
-	_ = p.Fenced.WithLimit(reportLimit).EndLogin(context.WithoutCancel(ctx), end)
+	_ = api.EndLogin.Call(context.WithoutCancel(ctx), p.Fenced.WithLimit(reportLimit), end)
 }

@@ -21,10 +21,21 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Budget is the cluster's budget for wrong passwords. [api.Client] is one.
+// Budget is the cluster's budget for wrong passwords.
 type Budget interface {
 	BeginLogin(ctx context.Context, want api.LoginRequest) (api.LoginTurn, error)
 	EndLogin(ctx context.Context, end api.LoginResult) error
+}
+
+// fencedBudget is the Budget of a process other than fenced.
+type fencedBudget struct{ client api.Client }
+
+func (b fencedBudget) BeginLogin(ctx context.Context, want api.LoginRequest) (api.LoginTurn, error) {
+	return api.BeginLogin.Call(ctx, b.client, want)
+}
+
+func (b fencedBudget) EndLogin(ctx context.Context, end api.LoginResult) error {
+	return api.EndLogin.Call(ctx, b.client, end)
 }
 
 // Urgent counts the logins of fencings and probes against the budget.
@@ -41,7 +52,7 @@ type Urgent struct {
 // ByHand returns the Urgent of a fencing that a person has ordered. It always sends the password, and tells fenced
 // of a refusal.
 func ByHand(fenced api.Client, drivers guestwatch.Set) *Urgent {
-	return &Urgent{Budget: fenced.WithLimit(reportLimit), Drivers: drivers, insist: true}
+	return &Urgent{Budget: fencedBudget{fenced.WithLimit(reportLimit)}, Drivers: drivers, insist: true}
 }
 
 // SendsPassword reports whether an agent logs in with a password.

@@ -55,5 +55,5 @@ func AwaitOff(ctx context.Context, env platform.Env, node cluster.NodeID, limit 
 
 // followNodes calls visit with the state of each node and then with each change, until visit returns an error.
 func followNodes(ctx context.Context, env platform.Env, visit func(api.FenceNode) error) error {
-	return api.NewClient(env.FS).WatchFenceNodes(ctx, visit)
+	return api.WatchFenceNodes.Watch(ctx, api.NewClient(env.FS), visit)
 }

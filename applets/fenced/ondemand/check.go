@@ -186,7 +186,7 @@ func (c *Checker) isKnownToRun(ctx context.Context, n *config.Node) bool {
 	if slices.Contains(c.opt.Running, n.Name) {
 		return true
 	}
-	domain, err := fencedClient(c.env).FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, fencedClient(c.env))
 	return err == nil &&
 		slices.ContainsFunc(domain.Nodes, func(x api.DomainNode) bool { return x.Name == n.Name && x.Member })
 }
@@ -200,7 +200,7 @@ func (c *Checker) record(ctx context.Context, p api.Proof) {
 		return
 	}
 	p.Authoritative = c.opt.Insist
-	c.recordErr = fencedClient(c.env).SubmitProof(ctx, api.ProofRequest{Proof: p, Wait: true})
+	c.recordErr = api.SubmitProof.Call(ctx, fencedClient(c.env), api.ProofRequest{Proof: p, Wait: true})
 }
 
 func fencedClient(env platform.Env) api.Client { return api.NewClient(env.FS).WithLimit(CallLimit) }

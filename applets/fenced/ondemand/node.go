@@ -148,13 +148,13 @@ func RunNode(ctx context.Context, env platform.Env, req NodeRequest) (NodeResult
 	}
 	r := NodeResult{Done: agents.RunAll(ctx, run, actions), Node: req.Node, Run: run}
 	if r.Result.OK && ring != 0 { // A ring implies tellFenced, so victim is not nil.
-		r.TellErr = api.NewClient(env.FS).
-			ReportFenced(ctx, api.ExternalFence{Node: cluster.NodeID(victim.ID), Ring: ring})
+		r.TellErr = api.ReportFenced.Call(ctx, api.NewClient(env.FS),
+			api.ExternalFence{Node: cluster.NodeID(victim.ID), Ring: ring})
 	}
 	if tellFenced && ctx.Err() == nil {
 		// The fencing has also shown whether the node's devices work. fenced keeps such results as "proofs".
 		proof := api.ProofRequest{Proof: method.ProofOfFencing(conf, victim, r.Result)}
-		_ = fencedClient(env).SubmitProof(ctx, proof) // Without fenced, nobody keeps proofs.
+		_ = api.SubmitProof.Call(ctx, fencedClient(env), proof) // Without fenced, nobody keeps proofs.
 	}
 	// Undefined means that there was no agent to run. That is worth a line only if a fencing was wanted.
 	worthLogging := !r.Undefined || req.Mode == method.ModeFence
@@ -187,7 +187,7 @@ func localName(ctx context.Context, env platform.Env, conf *config.Config) (stri
 
 // ringOf returns the ring in which fenced sees a node before it is fenced. It is 0 without fenced.
 func ringOf(ctx context.Context, env platform.Env, id cluster.NodeID) uint64 {
-	nodes, err := api.NewClient(env.FS).FenceNodes(ctx)
+	nodes, err := api.GetFenceNodes.Call(ctx, api.NewClient(env.FS))
 	if err != nil {
 		return 0
 	}

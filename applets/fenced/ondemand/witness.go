@@ -28,7 +28,7 @@ type Witness struct{ Env platform.Env }
 
 // ConfirmSilence is the handler of [ConfirmSilence].
 func (w Witness) ConfirmSilence(ctx context.Context, in Silence) (bool, error) {
-	nodes, err := api.NewClient(w.Env.FS).FenceNodes(ctx)
+	nodes, err := api.GetFenceNodes.Call(ctx, api.NewClient(w.Env.FS))
 	return slices.ContainsFunc(nodes, func(n api.FenceNode) bool {
 		return n.ID == in.Node && n.Ring == in.Ring && n.Silent
 	}), err

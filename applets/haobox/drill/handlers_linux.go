@@ -84,15 +84,16 @@ func (h Handlers) Stop(ctx context.Context, _ rpc.None) (out rpc.None, err error
 
 // Forget has all nodes drop the results of a service.
 func (h Handlers) Forget(ctx context.Context, in Selection) (rpc.None, error) {
-	return rpc.None{}, api.NewClient(h.Operations.Node.Env.FS).ForgetDrills(ctx, in.Service)
+	return rpc.None{}, api.RecordDrill.Call(ctx, api.NewClient(h.Operations.Node.Env.FS),
+		api.DrillRecord{Forget: in.Service})
 }
 
 // Kill passes the request of a drill's leader on to this node's rgmanager.
 func (h Handlers) Kill(ctx context.Context, in KillRequest) (api.KillTargets, error) {
-	return api.NewClient(h.Operations.Node.Env.FS).KillService(ctx, api.KillRequest(in))
+	return api.KillService.Call(ctx, api.NewClient(h.Operations.Node.Env.FS), api.KillRequest(in))
 }
 
 // Restrict passes the request of a drill's leader on to this node's fenced.
 func (h Handlers) Restrict(ctx context.Context, in Restriction) (rpc.None, error) {
-	return rpc.None{}, api.NewClient(h.Operations.Node.Env.FS).RestrictFencing(ctx, api.FenceRestriction(in))
+	return rpc.None{}, api.RestrictFencing.Call(ctx, api.NewClient(h.Operations.Node.Env.FS), api.FenceRestriction(in))
 }

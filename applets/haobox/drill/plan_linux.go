@@ -81,7 +81,7 @@ func open(ctx context.Context, env platform.Env, r Request) (drill, error) {
 	if err := r.Check(); err != nil {
 		return d, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
-	st, err := d.daemons.Status(ctx)
+	st, err := api.GetStatus.Call(ctx, d.daemons)
 	if err != nil {
 		return d, err
 	}
@@ -110,7 +110,7 @@ func (d *drill) listTargets(ctx context.Context, node string) (api.KillTargets, 
 // requestKill sends r to a node, which lists the processes and addresses of the service. With r.Kill it ends them.
 func (d *drill) requestKill(ctx context.Context, node string, r api.KillRequest) (t api.KillTargets, err error) {
 	if node == d.local {
-		t, err = d.daemons.KillService(ctx, r)
+		t, err = api.KillService.Call(ctx, d.daemons, r)
 	} else {
 		t, err = Kill.Call(ctx, peer.Client{Env: d.env, Conf: d.conf}.Node(node), KillRequest(r))
 	}
@@ -209,7 +209,7 @@ func (d *drill) warnOfOthers(ctx context.Context) error {
 		} else if step == api.DrillFence && d.Victim == d.Home {
 			continue // No move precedes this fencing. The loss of the victim is predicted below.
 		}
-		p, err := d.daemons.Plan(ctx, event)
+		p, err := api.GetPlan.Call(ctx, d.daemons, api.PlanRequest{Event: event})
 		if err != nil {
 			return err
 		}
@@ -287,7 +287,7 @@ func (d *drill) asked(step api.DrillStep) bool {
 
 // serviceStatus returns the status of the cluster and of the service.
 func (d *drill) serviceStatus(ctx context.Context) (*api.Status, *api.Service, error) {
-	st, err := d.daemons.Status(ctx)
+	st, err := api.GetStatus.Call(ctx, d.daemons)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -300,7 +300,7 @@ func (d *drill) serviceStatus(ctx context.Context) (*api.Status, *api.Service, e
 
 // forecast returns what an event would make of the service. It is nil if the service would stay as it is.
 func (d *drill) forecast(ctx context.Context, event string) (*api.Service, error) {
-	p, err := d.daemons.Plan(ctx, event)
+	p, err := api.GetPlan.Call(ctx, d.daemons, api.PlanRequest{Event: event})
 	return (&api.Status{Services: p.After}).Service(d.FullName), err
 }
 

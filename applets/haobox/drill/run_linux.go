@@ -166,7 +166,7 @@ func (d *drill) record(ctx context.Context, r api.DrillResult, outcome error) er
 		outcome = fmt.Errorf("the step %s failed: %w", r.Step, outcome)
 	}
 	d.Steps = append(d.Steps, r)
-	if err := d.daemons.RecordDrill(context.WithoutCancel(ctx), r); err != nil {
+	if err := api.RecordDrill.Call(context.WithoutCancel(ctx), d.daemons, api.DrillRecord{Result: &r}); err != nil {
 		return cmp.Or(outcome, fmt.Errorf("save the result of the step %s: %w", r.Step, err))
 	}
 	return outcome
@@ -280,8 +280,8 @@ func (d *drill) relocate(ctx context.Context, node string) error {
 	if target == nil {
 		return fmt.Errorf("the node %s has been removed", node)
 	}
-	a, err := d.daemons.WithLimit(d.Limit).
-		Request(ctx, api.Request{Service: d.FullName, Action: "relocate", Target: target.ID})
+	a, err := api.RequestService.Call(ctx, d.daemons.WithLimit(d.Limit),
+		api.Request{Service: d.FullName, Action: "relocate", Target: target.ID})
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return failed("after %v, %s has not moved to %s", phrase.Duration(d.Limit), d.Service, node)
@@ -392,7 +392,8 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 	}
 	sayf(ctx, "Fencing %s.", d.Victim)
 	line := fmt.Sprintf("%s fences %s in a drill of %s", d.By, d.Victim, d.Service)
-	_ = d.daemons.Log(ctx, api.Fenced, api.LogLine{Severity: notice, Text: line}) // The drill does not depend on it.
+	// The drill does not depend on it.
+	_ = api.WriteLog(api.Fenced).Call(ctx, d.daemons, api.LogLine{Severity: notice, Text: line})
 	if err := d.runAgents(ctx, ondemand.NodeRequest{Node: d.Victim}, "fenced"); err != nil {
 		return "", err
 	}

@@ -179,7 +179,7 @@ func (d siteDrill) lose(ctx context.Context) error {
 
 // survive switches the site off, and waits until the cluster has kept its promise.
 func (d siteDrill) survive(ctx context.Context, clients []*Client) (detail string, err error) {
-	earlier, err := d.daemons.FenceHistory(ctx)
+	earlier, err := api.GetFenceHistory.Call(ctx, d.daemons)
 	if err != nil {
 		return "", fmt.Errorf("ask fenced: %w", err)
 	}
@@ -214,7 +214,7 @@ func (d siteDrill) survive(ctx context.Context, clients []*Client) (detail strin
 // wrapped in failure, which blames the cluster and not the drill.
 func (d siteDrill) watch(ctx context.Context, limit time.Duration, check func(*api.Status) (bool, error)) error {
 	return d.await(ctx, limit, func() (bool, error) {
-		st, err := d.daemons.Status(ctx)
+		st, err := api.GetStatus.Call(ctx, d.daemons)
 		if err != nil {
 			return false, err
 		}
@@ -239,7 +239,7 @@ func (d siteDrill) awaitProofs(ctx context.Context, earlier []api.FenceOp) error
 		attemptLimit = config.QdiskFenceLimit(q.WatchdogTimeout)
 	}
 	return d.watch(ctx, min(d.Limit, untilFencing+attemptLimit), func(*api.Status) (bool, error) {
-		attempts, err := d.daemons.FenceHistory(ctx)
+		attempts, err := api.GetFenceHistory.Call(ctx, d.daemons)
 		if err != nil {
 			return false, fmt.Errorf("ask fenced: %w", err)
 		}
@@ -285,7 +285,7 @@ func (d siteDrill) renewRestriction(ctx context.Context, node string, r api.Fenc
 // sendRestriction gives the fenced of a node a restriction.
 func (d siteDrill) sendRestriction(ctx context.Context, node string, r api.FenceRestriction) error {
 	if node == d.local {
-		return d.daemons.RestrictFencing(ctx, r)
+		return api.RestrictFencing.Call(ctx, d.daemons, r)
 	}
 	_, err := Restrict.Call(ctx, peer.Client{Env: d.env, Conf: d.conf}.Node(node), Restriction(r))
 	return err
@@ -308,7 +308,8 @@ func (d siteDrill) switchOff(ctx context.Context) error {
 	}
 	sayf(ctx, "Switching off %s.", phrase.Names(nodes))
 	line := fmt.Sprintf("%s switches off %s in a drill of %s", d.By, strings.Join(nodes, ", "), d.Service)
-	_ = d.daemons.Log(ctx, api.Fenced, api.LogLine{Severity: notice, Text: line}) // The drill does not depend on it.
+	// The drill does not depend on it.
+	_ = api.WriteLog(api.Fenced).Call(ctx, d.daemons, api.LogLine{Severity: notice, Text: line})
 	return cmp.Or(parallel.Run(len(nodes), func(i int) error {
 		hold := d.canHold(nodes[i])
 		return d.runAgents(ctx, ondemand.NodeRequest{Node: nodes[i], HoldOff: hold, SkipFenced: hold}, "fenced")

@@ -249,7 +249,7 @@ func Table(node clusterops.Local) rpc.Table {
 		clusterops.ProveForMember.Handle(general.ProveForMember),
 		ondemand.ConfirmSilence.Handle(ondemand.Witness{Env: node.Env}.ConfirmSilence),
 		keystore.Share.Handle(daemon.ShareSecrets(node.Env)),
-		preflight.TryHealthChecks.Handle(api.NewClient(node.Env.FS).TryHealthChecks),
+		preflight.TryHealthChecks.Handle(api.TryHealthChecks.Via(api.NewClient(node.Env.FS))),
 	}
 	for _, e := range extensions {
 		table = append(table, e.Table(node)...)

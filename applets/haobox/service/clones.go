@@ -171,7 +171,7 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 func (o Operator) promote(ctx context.Context, p api.Promote) (api.Answer, error) {
 	limited, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
-	a, err := o.daemons().WithLimit(rpc.WaitLimit).Promote(limited, p)
+	a, err := api.PromoteNode.Call(limited, o.daemons().WithLimit(rpc.WaitLimit), p)
 	expired := limited.Err() != nil && ctx.Err() == nil
 	if err != nil && expired {
 		err = o.timedOut(p.Service, "is not promoted yet")

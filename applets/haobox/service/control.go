@@ -514,7 +514,7 @@ func (o Operator) disable(ctx context.Context, id string, force bool) error {
 // ConfirmOthers asks the person for a confirmation if an event of "haobox plan" interrupts other services than those
 // that it is about, or if the cluster cannot tell.
 func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
-	warning := api.WarningOf(o.daemons().Plan(ctx, strings.Join(event, " ")))
+	warning := api.WarningOf(api.GetPlan.Call(ctx, o.daemons(), api.PlanRequest{Event: strings.Join(event, " ")}))
 	if warning == "" {
 		return nil
 	}

@@ -75,7 +75,8 @@ func (o Operator) acceptDifferences(ctx context.Context, s *Spec) error {
 
 // findDifferences has the nodes of a service compared, and names each difference that is about to be accepted.
 func (o Operator) findDifferences(ctx context.Context, d definition) (api.PreflightResult, error) {
-	found, err := o.daemons().Preflight(ctx, api.PreflightRequest{Config: string(d.doc.Bytes()), Compare: d.id()})
+	found, err := api.Preflight.Call(ctx, o.daemons(),
+		api.PreflightRequest{Config: string(d.doc.Bytes()), Compare: d.id()})
 	if err != nil {
 		return found, fmt.Errorf("compare the nodes: %w", err)
 	}

@@ -124,13 +124,13 @@ const reportLimit = 5 * time.Second
 // awaitReport lets the warning about a full disk end before the command does. If that fails, it ends within a minute.
 func (h Handlers) awaitReport(ctx context.Context, l storage.Layout) {
 	daemons := api.NewClient(h.Node.Env.FS)
-	if daemons.MeasureDisks(ctx) != nil {
+	if api.MeasureDisks.Call(ctx, daemons, struct{}{}) != nil {
 		return
 	}
 	isNew := func(d api.ServiceDisk) bool { return d.Size == l.Capacity && d.DeviceSize == l.DeviceSize }
 	hasNew := func(s api.Service) bool { return slices.ContainsFunc(s.Disks, isNew) }
 	for range platform.Poll(ctx, h.Node.Env.Clock, lookPause, reportLimit) {
-		if st, err := daemons.Status(ctx); err != nil || slices.ContainsFunc(st.Services, hasNew) {
+		if st, err := api.GetStatus.Call(ctx, daemons); err != nil || slices.ContainsFunc(st.Services, hasNew) {
 			return
 		}
 	}

@@ -40,12 +40,12 @@ var (
 
 // GetOwnObservations asks this node's rgmanager.
 func (h Handlers) GetOwnObservations(ctx context.Context, in Name) (api.Observations, error) {
-	return api.NewClient(h.Node.Env.FS).Observations(ctx, in.Service)
+	return api.GetObservations.Call(ctx, api.NewClient(h.Node.Env.FS), in.Service)
 }
 
 // GetOwnOutput asks this node's rgmanager.
 func (h Handlers) GetOwnOutput(ctx context.Context, in Name) ([]string, error) {
-	return api.NewClient(h.Node.Env.FS).Output(ctx, in.Service)
+	return api.GetOutput.Call(ctx, api.NewClient(h.Node.Env.FS), in.Service)
 }
 
 // askMembers calls op on the nodes, for the service that d defines in cluster.conf. This node answers without the

@@ -87,7 +87,9 @@ func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result,
 		err = secrets.CheckName(a.secret())
 	}
 	if err == nil {
-		a.node, err = o.daemons().NodeName(ctx)
+		var self api.Self
+		self, err = api.GetSelf.Call(ctx, o.daemons())
+		a.node = self.Name
 	}
 	if err == nil {
 		err = in.checkRecipient(ctx, a.node)
@@ -326,7 +328,7 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 	a.acted = true
 	a.Progress("promoting the server of " + a.node)
 	for waited := range a.poll(ctx) {
-		answer, err := a.daemons().WithLimit(a.Wait).Promote(ctx,
+		answer, err := api.PromoteNode.Call(ctx, a.daemons().WithLimit(a.Wait),
 			api.Promote{Service: a.id(), Node: a.node, By: "haobox service add"})
 		switch {
 		case err != nil || answer.Code == api.ResultOK:

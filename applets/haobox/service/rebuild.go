@@ -198,7 +198,7 @@ func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 	if r.deleteOld {
 		value = resource.RebuildDeletingOld
 	}
-	a, err := r.daemons().SetAttribute(ctx, api.SetAttribute{Delete: !on, Attribute: api.Attribute{
+	a, err := api.ChangeAttribute.Call(ctx, r.daemons(), api.SetAttribute{Delete: !on, Attribute: api.Attribute{
 		Node: r.node, Name: resource.RebuildAttribute(r.clone), Value: value, Lifetime: api.UntilReboot,
 	}})
 	if err == nil && a.Code != api.ResultOK {
@@ -209,7 +209,7 @@ func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 
 // requested reports whether the request is still there. rgmanager removes it when the data are replaced.
 func (r rebuilding) requested(ctx context.Context) (bool, error) {
-	all, err := r.daemons().Attributes(ctx)
+	all, err := api.GetAttributes.Call(ctx, r.daemons())
 	return slices.ContainsFunc(all, func(a api.Attribute) bool {
 		return a.Node == r.node && a.Name == resource.RebuildAttribute(r.clone)
 	}), err

@@ -137,7 +137,7 @@ func (o Operator) awaitRelease(ctx context.Context, role *api.Service, version i
 	if role == nil {
 		return
 	}
-	answer, err := o.daemons().Preflight(ctx, api.PreflightRequest{GiveBack: version})
+	answer, err := api.Preflight.Call(ctx, o.daemons(), api.PreflightRequest{GiveBack: version})
 	if err == nil {
 		err = answer.Err()
 	}

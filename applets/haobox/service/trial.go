@@ -293,7 +293,7 @@ func withoutNode(reason, node string) string {
 
 // checkHarmless fails unless rgmanager predicts that a move to the node succeeds, and interrupts no other service.
 func (r *trialRun) checkHarmless(ctx context.Context, node string) error {
-	plan, err := r.daemons().Plan(ctx, "relocate "+r.first.Name+" "+node)
+	plan, err := api.GetPlan.Call(ctx, r.daemons(), api.PlanRequest{Event: "relocate " + r.first.Name + " " + node})
 	warning := api.WarningOf(plan, err) // An error becomes a warning too.
 	if warning != "" {
 		return errors.New(warning)

@@ -335,7 +335,7 @@ func (m Machine) missing(ctx context.Context) string {
 		return "cluster.conf"
 	}
 	daemons := api.NewClient(m.Env.FS).WithLimit(reportPause)
-	domain, err := daemons.FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, daemons)
 	if err != nil || !domain.Established {
 		s, err := localnode.Status(ctx, m.Env)
 		switch {
@@ -347,7 +347,7 @@ func (m Machine) missing(ctx context.Context) string {
 		}
 		return "fenced"
 	}
-	s, err := daemons.Status(ctx)
+	s, err := api.GetStatus.Call(ctx, daemons)
 	works := func(n api.Node) bool { return n.Local && n.RGManager }
 	working := err == nil && slices.ContainsFunc(s.Nodes, works)
 	if !working && !conf.RM.Disabled {

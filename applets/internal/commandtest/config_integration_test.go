@@ -139,7 +139,7 @@ func TestApply(t *testing.T) {
 		t.Errorf("after the undo:\n%s", got)
 	}
 	cmdtest.Eventually(t, func() error {
-		events, err := api.NewClient(host.NewFS(n2.Root)).Events(t.Context(), api.Fenced,
+		events, err := api.GetEvents(api.Fenced).Call(t.Context(), api.NewClient(host.NewFS(n2.Root)),
 			api.EventQuery{Kind: api.EventConfigured})
 		if len(events) != 4 || events[3].Version != 5 || events[3].By != "fred" || events[3].Node != "n1" {
 			return fmt.Errorf("the events are %+v, %w", events, err)

@@ -68,7 +68,7 @@ func (s *shell) QueryQuorum(limit time.Duration, done func(cluster.Status, error
 }
 
 // serveFence answers when the node is off, or cannot be fenced. If the client leaves, the fencing goes on.
-func (s *shell) serveFence(ctx context.Context, in *api.DiskFence) (any, error) {
+func (s *shell) serveFence(ctx context.Context, in api.DiskFence) error {
 	return s.awaitAnswer(ctx, in.Node, func(id int, result chan<- error) {
 		// The result is sent when the core reports the end of this fencing. The channel has room for it, so a client
 		// that has left does not block the loop.
@@ -78,20 +78,20 @@ func (s *shell) serveFence(ctx context.Context, in *api.DiskFence) (any, error) 
 }
 
 // serveFenceCheck answers whether a node could be fenced now. It fences nothing.
-func (s *shell) serveFenceCheck(ctx context.Context, in *api.DiskFence) (any, error) {
+func (s *shell) serveFenceCheck(ctx context.Context, in api.DiskFence) error {
 	return s.awaitAnswer(ctx, in.Node, func(id int, result chan<- error) { result <- s.Core().CheckFence(id) })
 }
 
 // awaitAnswer calls ask in the loop with the id of a node, and waits for the one result.
-func (s *shell) awaitAnswer(ctx context.Context, node string, ask func(id int, result chan<- error)) (any, error) {
+func (s *shell) awaitAnswer(ctx context.Context, node string, ask func(id int, result chan<- error)) error {
 	n := s.d.Conf().Node(node)
 	if n == nil {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("cluster.conf has no node %q", node))
+		return unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("cluster.conf has no node %q", node))
 	}
 	result := make(chan error, 1)
 	err := s.d.Loop.Do(ctx, func() { ask(n.ID, result) })
 	if err != nil {
-		return nil, err
+		return err
 	}
 	select {
 	case err = <-result:
@@ -102,9 +102,9 @@ func (s *shell) awaitAnswer(ctx context.Context, node string, ask func(id int, r
 	}
 	switch {
 	case errors.Is(err, quorumdisk.ErrNotReady):
-		return nil, unixhttp.Refuse(http.StatusServiceUnavailable, err)
+		return unixhttp.Refuse(http.StatusServiceUnavailable, err)
 	case err != nil:
-		return nil, unixhttp.Refuse(http.StatusConflict, err)
+		return unixhttp.Refuse(http.StatusConflict, err)
 	}
-	return struct{}{}, nil
+	return nil
 }

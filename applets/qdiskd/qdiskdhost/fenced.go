@@ -20,7 +20,7 @@ const fencedPause = time.Second
 func (s *shell) followMaintenance(ctx context.Context) {
 	client, clock := api.NewClient(s.d.Env.FS), s.d.Env.Clock
 	for clock.Sleep(ctx, fencedPause) == nil {
-		domain, err := client.FenceDomain(ctx)
+		domain, err := api.GetFenceDomain.Call(ctx, client)
 		if err != nil || !domain.Current && domain.MaintenanceUntil.IsZero() {
 			continue
 		}
@@ -32,7 +32,7 @@ func (s *shell) followMaintenance(ctx context.Context) {
 func (s *shell) followOffProofs(ctx context.Context) {
 	client := api.NewClient(s.d.Env.FS)
 	for s.d.Env.Clock.Sleep(ctx, fencedPause) == nil {
-		_ = client.WatchFenceNodes(ctx, func(n api.FenceNode) error {
+		_ = api.WatchFenceNodes.Watch(ctx, client, func(n api.FenceNode) error {
 			if n.ProvenOffAt != 0 {
 				s.d.Loop.Post(func() { s.Step(quorumdisk.ProvenOff{Node: int(n.ID), Ring: n.Ring}) })
 			}

@@ -52,7 +52,7 @@ func (l *localDaemon) votes() voteCount {
 }
 
 func (l *localDaemon) status() (a api.DiskStatus) {
-	a, _ = api.NewClient(l.env.FS).DiskStatus(context.Background())
+	a, _ = api.GetDiskStatus.Call(context.Background(), api.NewClient(l.env.FS))
 	return a
 }
 

@@ -3,31 +3,26 @@
 package qdiskdhost
 
 import (
-	"net/http"
+	"context"
 	"strconv"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // serveMetrics answers GET /v1/metrics.
-func (s *shell) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	var disk api.DiskStatus
-	var interval, age time.Duration
-	err := s.d.Loop.Do(r.Context(), func() {
-		disk = s.Status(s.d.Conf())
-		interval = s.Setup().Interval
-		age = s.Now().Mono - s.publishedAt
+func (s *shell) serveMetrics(ctx context.Context) ([]byte, error) {
+	return daemon.Ask(ctx, s.d.Loop, func() []byte {
+		disk := s.Status(s.d.Conf())
+		// LastRead and LastWrite are ages as of the last report from the disk. While the disk hangs, no new report
+		// comes, so the age of the report is added.
+		age := s.Now().Mono - s.publishedAt
+		disk.LastRead += age.Seconds()
+		disk.LastWrite += age.Seconds()
+		return metrics(disk, s.Setup().Interval).Bytes()
 	})
-	if err != nil {
-		return // The client has gone, or the daemon is ending.
-	}
-	// LastRead and LastWrite are ages as of the last report from the disk. While the disk hangs, no new report comes,
-	// so the age of the report is added.
-	disk.LastRead += age.Seconds()
-	disk.LastWrite += age.Seconds()
-	metrics(disk, interval).Reply(w)
 }
 
 // metrics returns the status in the text format of Prometheus. interval is the time between two heartbeats.

@@ -238,19 +238,19 @@ func TestControlSocket(t *testing.T) {
 	t.Parallel()
 	n := startNode(t, &engineStub{}, oneNode(), hardware{}).master()
 	c := api.NewClient(n.env.FS).WithLimit(platformtest.Patience)
-	a, err := c.DiskStatus(t.Context())
+	a, err := api.GetDiskStatus.Call(t.Context(), c)
 	if err != nil || a.Master != 1 || !a.Vote {
 		t.Errorf("the status is %+v, %v", a, err)
 	}
-	page, err := c.Metrics(t.Context(), api.Qdiskd)
+	page, err := api.GetMetrics(api.Qdiskd).Call(t.Context(), c)
 	if err != nil || !strings.Contains(string(page), "haobox_qdisk_read_age_seconds 0\n") {
 		t.Errorf("%v; the metrics are:\n%s", err, page)
 	}
 	for _, want := range []bool{true, false} {
-		got, err := c.ToggleDiskDebug(t.Context())
+		got, err := api.ToggleDiskDebug.Call(t.Context(), c)
 		line := fmt.Sprint("debug ", want)
 		n.do(func() { n.Log(quorumdisk.Debug, line) })
-		if err != nil || got != want || strings.Contains(logged(n.shell), line) != want {
+		if err != nil || got.Debug != want || strings.Contains(logged(n.shell), line) != want {
 			t.Errorf("debug is %v, want %v: %v; the log is %q", got, want, err, logged(n.shell))
 		}
 	}
@@ -290,7 +290,10 @@ func TestControlSocket_Fence(t *testing.T) {
 	n.activateConf()
 	n.until("it has the configuration", func() bool { return n.d.Conf() != nil })
 	c := api.NewClient(n.env.FS).WithLimit(platformtest.Patience)
-	for _, err := range []error{c.CheckFenceByDisk(t.Context(), "b"), c.FenceByDisk(t.Context(), "b")} {
+	for _, err := range []error{
+		api.CheckFenceByDisk.Call(t.Context(), c, api.DiskFence{Node: "b"}),
+		api.FenceByDisk.Call(t.Context(), c, api.DiskFence{Node: "b"}),
+	} {
 		if err == nil || !strings.Contains(err.Error(), "started without fence_qdisk") {
 			t.Errorf("the answer is %v", err)
 		}

@@ -219,7 +219,7 @@ func (m *member) stop() {
 }
 
 func (m *member) status() (a api.DiskStatus) {
-	a, _ = api.NewClient(m.env.FS).DiskStatus(context.Background())
+	a, _ = api.GetDiskStatus.Call(context.Background(), api.NewClient(m.env.FS))
 	return a
 }
 

@@ -10,7 +10,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"os"
 	"slices"
 	"sync/atomic"
@@ -22,7 +21,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // endLimit bounds what is done on the way out.
@@ -94,16 +92,13 @@ func newShell(
 	d.OnStop(s.close)
 	d.OnSignal(func(os.Signal) { s.Step(quorumdisk.Stop{}) })
 	d.OnReload(s.Reload)
-	d.HandleFunc("GET /v1/status", s.serveStatus)
-	d.HandleFunc("GET /v1/metrics", s.serveMetrics)
-	d.HandleFunc("POST /v1/fence", unixhttp.Take(s.serveFence))
-	d.HandleFunc("POST /v1/fence/check", unixhttp.Take(s.serveFenceCheck))
-	d.HandleFunc("POST /v1/debug", func(w http.ResponseWriter, r *http.Request) {
-		on := false
-		if d.Loop.Do(r.Context(), func() { s.debug = !s.debug; on = s.debug }) == nil {
-			unixhttp.Reply(w, api.DiskDebug{Debug: on})
-		}
-	})
+	d.Handle(
+		api.GetDiskStatus.Handle(s.serveStatus),
+		api.GetMetrics(api.Qdiskd).Handle(s.serveMetrics),
+		api.FenceByDisk.Handle(s.serveFence),
+		api.CheckFenceByDisk.Handle(s.serveFenceCheck),
+		api.ToggleDiskDebug.Handle(s.toggleDebug),
+	)
 	s.harden()
 	if err := s.Start(); err != nil {
 		return nil, err
@@ -423,11 +418,15 @@ func (s *shell) everySecond() {
 	s.d.Loop.After(time.Second, s.everySecond)
 }
 
-func (s *shell) serveStatus(w http.ResponseWriter, r *http.Request) {
-	var a api.DiskStatus
-	if s.d.Loop.Do(r.Context(), func() { a = s.Status(s.d.Conf()) }) == nil {
-		unixhttp.Reply(w, a)
-	}
+func (s *shell) serveStatus(ctx context.Context) (api.DiskStatus, error) {
+	return daemon.Ask(ctx, s.d.Loop, func() api.DiskStatus { return s.Status(s.d.Conf()) })
+}
+
+func (s *shell) toggleDebug(ctx context.Context) (api.DiskDebug, error) {
+	return daemon.Ask(ctx, s.d.Loop, func() api.DiskDebug {
+		s.debug = !s.debug
+		return api.DiskDebug{Debug: s.debug}
+	})
 }
 
 // close ends what newShell began. The disk may hang: it is left behind.

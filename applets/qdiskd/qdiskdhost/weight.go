@@ -29,14 +29,14 @@ func (s *shell) followWeight(ctx context.Context) {
 	clock := s.d.Env.Clock
 	var answeredAt time.Time
 	for clock.Sleep(ctx, weightPause) == nil {
-		// This is a long poll: rgmanager answers when the weight differs from known. With an error, weight is 0.
-		weight, err := client.Weight(ctx, known, weightWait)
+		// This is a long poll: rgmanager answers when the weight differs from known. With an error, it is 0.
+		answer, err := api.GetWeight.Call(ctx, client, api.WeightQuery{Known: known, Wait: weightWait})
 		if err == nil {
 			answeredAt = clock.Now()
 		} else if clock.Now().Sub(answeredAt) < weightLife {
 			continue
 		}
-		if weight != known {
+		if weight := answer.Weight; weight != known {
 			known = weight
 			s.d.Loop.Post(func() { s.Step(quorumdisk.Weight{Weight: weight}) })
 		}

@@ -48,10 +48,10 @@ func (m Machine) LocalNodeName(ctx context.Context, c *Call) (string, error) {
 	if c.underPacemaker() {
 		return c.Env.Getenv(OnNodeVariable), nil
 	}
-	name, err := m.Manager(c.Env).NodeName(ctx)
+	self, err := api.GetSelf.Call(ctx, m.Manager(c.Env))
 	switch {
 	case err == nil:
-		return name, nil
+		return self.Name, nil
 	case errors.Is(err, context.DeadlineExceeded), platform.Unknown(err):
 		return "", platform.NoAnswer(fmt.Errorf("ask rgmanager for the name of this node: %w", err))
 	}
@@ -92,7 +92,7 @@ func (m Machine) ProveInactive(ctx context.Context, c *Call, node string) (proof
 	var a api.Answer
 	// Await only repeats the question while the cluster is changing. The last answer is in a and err.
 	_ = c.Await(ctx, proofWait, func() error {
-		a, err = client.ConfirmInactive(ctx, api.ConfirmInactiveRequest{Node: node, Resource: c.Instance()})
+		a, err = api.ConfirmInactive.Call(ctx, client, api.ConfirmInactiveRequest{Node: node, Resource: c.Instance()})
 		inFlux := a.Code == api.ResultAgain || a.Code == api.ResultFencePending
 		var refusal *unixhttp.Error
 		switch {

@@ -76,7 +76,7 @@ func (d Drainer) poll(ctx context.Context) iter.Seq[time.Duration] {
 // decision, but could not save it.
 func (d Drainer) SetStandby(ctx context.Context, n *api.Node, s api.Standby) (unsaved string, err error) {
 	s.Node = n.ID
-	a, err := d.Daemons.Standby(ctx, s)
+	a, err := api.SetStandby.Call(ctx, d.Daemons, s)
 	refusal, refused := errors.AsType[*unixhttp.Error](err)
 	badRequest := refused && refusal.Status == http.StatusBadRequest
 	switch {
@@ -115,7 +115,7 @@ type Result struct {
 func (d Drainer) Drain(ctx context.Context, n *api.Node, temporary bool) (r Result, err error) {
 	var plan api.Plan
 	if n.RGManager {
-		if plan, err = d.Daemons.Plan(ctx, "standby "+n.Name); err != nil {
+		if plan, err = api.GetPlan.Call(ctx, d.Daemons, api.PlanRequest{Event: "standby " + n.Name}); err != nil {
 			return r, fmt.Errorf("ask rgmanager what would move: %w", err)
 		}
 	}
@@ -124,7 +124,8 @@ func (d Drainer) Drain(ctx context.Context, n *api.Node, temporary bool) (r Resu
 	}
 	r.Standby = true
 	back := &retreat{Drainer: d, ctx: context.WithoutCancel(ctx), node: n, moves: planned(n.Name, plan), result: &r}
-	st, err := d.await(ctx, back.moves, d.Daemons.Status, back.begin)
+	status := func(ctx context.Context) (*api.Status, error) { return api.GetStatus.Call(ctx, d.Daemons) }
+	st, err := d.await(ctx, back.moves, status, back.begin)
 	if err != nil && temporary {
 		back.endStandby()
 	}
@@ -295,7 +296,7 @@ func (d Drainer) MoveBack(ctx context.Context, r Return) error {
 	untried, what := slices.Clone(r.Nodes), "is not known"
 	r.Terms.DownLimit = downLimit
 	for range d.poll(ctx) {
-		st, err := d.Daemons.Status(ctx)
+		st, err := api.GetStatus.Call(ctx, d.Daemons)
 		if err != nil {
 			return fmt.Errorf("ask rgmanager: %w", err)
 		}
@@ -368,7 +369,7 @@ func (d Drainer) requestMove(
 		if runningVM && !noMigration {
 			r.Action = "migrate"
 		}
-		plan, err := d.Daemons.Plan(ctx, r.Action+" "+x.Name+" "+node)
+		plan, err := api.GetPlan.Call(ctx, d.Daemons, api.PlanRequest{Event: r.Action + " " + x.Name + " " + node})
 		if err != nil {
 			return fmt.Errorf("ask rgmanager what would move: %w", err)
 		}
@@ -379,7 +380,7 @@ func (d Drainer) requestMove(
 			continue
 		}
 		d.sayf("Moving %s back to %s.", strings.TrimPrefix(x.Name, "service:"), node)
-		a, err := d.Daemons.WithLimit(d.Limit).Request(ctx, r)
+		a, err := api.RequestService.Call(ctx, d.Daemons.WithLimit(d.Limit), r)
 		switch {
 		case err != nil, a.Code == api.ResultOK, a.Code == api.ResultAlreadyRunning:
 			return err

@@ -3,11 +3,11 @@
 package rgmanagerhost
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"io/fs"
-	"net/http"
 	"net/url"
 	"path"
 	"slices"
@@ -157,10 +157,9 @@ func (o *observer) noteCheck(service string, ago time.Duration) {
 	o.withRecorder(func(r *availability.Recorder) { r.CheckFailed(service, ago) })
 }
 
-// answer serves the records of the service that the query names. It also works before the daemon has joined the
-// cluster.
-func (o *observer) answer(req *http.Request) (out any, _ error) {
-	o.withRecorder(func(r *availability.Recorder) { out = r.Of(req.URL.Query().Get("service")) })
+// answer serves the records of a service. It also works before the daemon has joined the cluster.
+func (o *observer) answer(_ context.Context, service string) (out api.Observations, _ error) {
+	o.withRecorder(func(r *availability.Recorder) { out = r.Of(service) })
 	return out, nil
 }
 

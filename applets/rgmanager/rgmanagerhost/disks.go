@@ -46,9 +46,9 @@ func (h *daemonHost) checkNewDisks() {
 	}
 }
 
-// measureDisks serves api.Client.MeasureDisks.
-func (h *daemonHost) measureDisks(ctx context.Context, _ *struct{}) (any, error) {
-	return nil, h.whenManaging(ctx, func() error {
+// measureDisks serves api.MeasureDisks.
+func (h *daemonHost) measureDisks(ctx context.Context, _ struct{}) error {
+	return h.whenManaging(ctx, func() error {
 		h.readiness.disks.asked = true
 		h.checkNewDisks()
 		return nil

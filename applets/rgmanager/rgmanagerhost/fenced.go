@@ -18,7 +18,7 @@ func (h *daemonHost) followFenced() {
 	client := api.NewClient(h.d.Env.FS)
 	logged := false // An outage of fenced is logged only once. The callback runs in this goroutine.
 	for h.ctx.Err() == nil {
-		err := client.WatchFenceNodes(h.ctx, func(n api.FenceNode) error {
+		err := api.WatchFenceNodes.Watch(h.ctx, client, func(n api.FenceNode) error {
 			logged = false
 			h.d.Loop.Post(func() {
 				leftInOrder := n.State == api.NodeLeft

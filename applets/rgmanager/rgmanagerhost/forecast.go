@@ -29,7 +29,7 @@ type forecasts struct {
 
 // forecast answers what would become of the services after each of some departures. A departure is the failure, the
 // orderly leave or the standby of some nodes. The result is keyed by the text of each departure.
-func (h *daemonHost) forecast(ctx context.Context, in *api.ForecastRequest) (any, error) {
+func (h *daemonHost) forecast(ctx context.Context, in api.ForecastRequest) (map[string]whatif.Forecast, error) {
 	h.forecasts.mu.Lock()
 	defer h.forecasts.mu.Unlock()
 	var snapshot []byte
@@ -52,10 +52,10 @@ func (h *daemonHost) forecast(ctx context.Context, in *api.ForecastRequest) (any
 }
 
 // forecastChange answers what a new configuration would do to the services.
-func (h *daemonHost) forecastChange(ctx context.Context, in *api.ChangeForecastRequest) (any, error) {
+func (h *daemonHost) forecastChange(ctx context.Context, in api.ChangeForecastRequest) (api.ChangeForecast, error) {
 	doc, err := config.Parse("the new configuration", []byte(in.Config))
 	if err != nil {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+		return api.ChangeForecast{}, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	h.forecasts.mu.Lock()
 	defer h.forecasts.mu.Unlock()
@@ -69,7 +69,7 @@ func (h *daemonHost) forecastChange(ctx context.Context, in *api.ChangeForecastR
 		return nil
 	})
 	if err != nil {
-		return nil, err
+		return api.ChangeForecast{}, err
 	}
 	withServices := func(c *config.Config) executor.Config {
 		// Invalid resources are left out, as they would be by the real change, which also logs them.

@@ -4,11 +4,9 @@ package rgmanagerhost
 
 import (
 	"context"
-	"net/http"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/history"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // This file serves the decisions about services, which say what became of each and why, and a stream of notices of
@@ -29,27 +27,23 @@ func (h *daemonHost) withSavedDecisions(
 
 // history answers with the latest decisions about all services, oldest
 // first.
-func (h *daemonHost) history(r *http.Request) (any, error) {
-	var live []api.Event
-	err := h.whenManaging(r.Context(), func() error {
-		live = h.decisionEvents(h.Core().History())
-		return nil
-	})
+func (h *daemonHost) history(ctx context.Context) ([]api.Decision, error) {
+	live, err := askCore(ctx, h, func() []api.Event { return h.decisionEvents(h.Core().History()) })
 	if err != nil {
 		return nil, err
 	}
-	all, err := h.withSavedDecisions(r.Context(), "", live)
+	all, err := h.withSavedDecisions(ctx, "", live)
 	return all[max(0, len(all)-shownDecisions):], err
 }
 
 // changes streams an empty object at once, and another whenever the
 // status may have changed. A slow reader gets one for many changes.
-func (h *daemonHost) changes(w http.ResponseWriter, r *http.Request) {
-	write := unixhttp.Stream(w)
+func (h *daemonHost) changes(ctx context.Context, begin func() func(struct{}) error) {
+	write := begin()
 	for {
 		// Take the channel before the write, so that no change after the write is missed. All readers share it.
 		var next chan struct{}
-		err := h.d.Loop.Do(r.Context(), func() {
+		err := h.d.Loop.Do(ctx, func() {
 			if h.nextChange == nil {
 				h.nextChange = make(chan struct{})
 			}
@@ -63,7 +57,7 @@ func (h *daemonHost) changes(w http.ResponseWriter, r *http.Request) {
 		}
 		select {
 		case <-next:
-		case <-r.Context().Done():
+		case <-ctx.Done():
 			return
 		}
 	}

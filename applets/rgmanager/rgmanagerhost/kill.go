@@ -18,7 +18,7 @@ import (
 // serveKill serves a drill, in which an administrator tests the recovery of a service. It returns the processes and
 // addresses of the service, and with in.Kill it also kills them. The core is not told: it must notice the damage by
 // itself, as it would after a real crash.
-func (h *daemonHost) serveKill(ctx context.Context, in *api.KillRequest) (any, error) {
+func (h *daemonHost) serveKill(ctx context.Context, in api.KillRequest) (api.KillTargets, error) {
 	var resources []*agents.Call
 	err := h.whenManaging(ctx, func() error {
 		for _, service := range h.Core().Status().Services {
@@ -32,7 +32,7 @@ func (h *daemonHost) serveKill(ctx context.Context, in *api.KillRequest) (any, e
 		return fmt.Errorf("%.80s is not running on %s", in.Service, h.Name()) // The name is unchecked input.
 	})
 	if err != nil {
-		return nil, unixhttp.Refuse(http.StatusConflict, err)
+		return api.KillTargets{}, unixhttp.Refuse(http.StatusConflict, err)
 	}
 	const watchInterfaces = false // The machine serves only this request, so it needs no cache.
 	machine, done := resourceexec.AgentMachine(watchInterfaces)

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net"
-	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
@@ -323,9 +322,12 @@ func (h *histogram) write(p *unixhttp.Metrics, labels ...string) {
 }
 
 // serveMetrics answers with the metrics of all daemons of this node.
-func (h *daemonHost) serveMetrics(w http.ResponseWriter, r *http.Request) {
-	page, err := h.metricsPage(r.Context())
-	replyMetrics(w, page, err)
+func (h *daemonHost) serveMetrics(ctx context.Context) ([]byte, error) {
+	page, err := h.metricsPage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return page.Bytes(), nil
 }
 
 func (h *daemonHost) metricsPage(ctx context.Context) (*unixhttp.Metrics, error) {
@@ -339,7 +341,7 @@ func (h *daemonHost) metricsPage(ctx context.Context) (*unixhttp.Metrics, error)
 	}
 	healthMetrics(page, h.health.latest(ctx))
 	addOtherDaemons(page, h.d.Conf(), func(name string) error {
-		text, err := api.NewClient(h.d.Env.FS).WithLimit(daemonLimit).Metrics(ctx, api.Daemon(name))
+		text, err := api.GetMetrics(api.Daemon(name)).Call(ctx, api.NewClient(h.d.Env.FS).WithLimit(daemonLimit))
 		page.Write(text)
 		return err
 	})

@@ -86,7 +86,11 @@ func serveMetricsPort(
 		conn := r.Context().Value(connKey{}).(*gate.Conn)
 		conn.Stranger(gate.Address(r.RemoteAddr)) // It counts as talking now, so silent ones cannot displace it.
 		page, err := shared.get(ctx, conn.Context())
-		replyMetrics(w, page, err)
+		if err != nil {
+			unixhttp.Fail(w, http.StatusServiceUnavailable, err)
+			return
+		}
+		page.Reply(w)
 	}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+config.MetricsPath, serve)
@@ -104,12 +108,4 @@ func serveMetricsPort(
 		return nil
 	}
 	return err
-}
-
-func replyMetrics(w http.ResponseWriter, page *unixhttp.Metrics, err error) {
-	if err != nil {
-		unixhttp.Fail(w, http.StatusServiceUnavailable, err)
-		return
-	}
-	page.Reply(w)
 }

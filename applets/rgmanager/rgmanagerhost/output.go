@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"net/http"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -324,10 +323,10 @@ func (h *daemonHost) addHistory(ctx context.Context, st *api.Status) {
 }
 
 // lastOutput answers with the last lines of a service on this node, whether it has failed or not.
-func (h *daemonHost) lastOutput(r *http.Request) (any, error) {
+func (h *daemonHost) lastOutput(ctx context.Context, service string) ([]string, error) {
 	var sources outputSources
-	err := h.whenManaging(r.Context(), func() error {
-		if top := h.Resources().ByID(r.URL.Query().Get("service")); top != nil {
+	err := h.whenManaging(ctx, func() error {
+		if top := h.Resources().ByID(service); top != nil {
 			top.All(sources.add)
 		}
 		return nil
@@ -340,7 +339,7 @@ func (h *daemonHost) lastOutput(r *http.Request) (any, error) {
 		return nil, fmt.Errorf("mask the secrets in the output: %w", err)
 	}
 	// The zero start sets no lower bound. With an end that lies JournalDelay back, read does not wait for the journal.
-	out := sources.read(r.Context(), h.d.Env, &serviceStart{}, h.Now().Add(-applog.JournalDelay))
+	out := sources.read(ctx, h.d.Env, &serviceStart{}, h.Now().Add(-applog.JournalDelay))
 	return applog.Clean(out.Lines, known), nil
 }
 

@@ -39,22 +39,22 @@ import (
 // go through whenManaging, which runs a function there and fails while rgmanager is still starting.
 
 // servePreflight has all members check the services that a new configuration adds or changes.
-func (h *daemonHost) servePreflight(ctx context.Context, in *api.PreflightRequest) (any, error) {
+func (h *daemonHost) servePreflight(ctx context.Context, in api.PreflightRequest) (api.PreflightResult, error) {
 	if in.GiveBack != 0 { // This is the config_version of a change that has ended.
 		return preflight.GiveBack(ctx, in.GiveBack, h.askPreflight)
 	}
 	doc, err := config.Parse("the new configuration", []byte(in.Config))
 	if err != nil {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+		return api.PreflightResult{}, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	change := preflight.Change{Old: h.d.Conf(), New: config.Decode(doc), Rules: h.rules}
 	if err := h.whenManaging(ctx, func() error { change.Local = h.Name(); return nil }); err != nil {
-		return nil, err
+		return api.PreflightResult{}, err
 	}
 	if in.Compare != "" { // The request asks only how the nodes of this service differ.
 		return change.Differences(ctx, in.Compare, h.askPreflight)
 	}
-	return change.Run(ctx, *in, h.askPreflight)
+	return change.Run(ctx, in, h.askPreflight)
 }
 
 // askHealthChecks is askPreflight over the node API.
@@ -70,9 +70,8 @@ func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) 
 		return nil, err
 	}
 	op, out := preflight.TryHealthChecks, map[string][]api.Finding{}
-	members := peer.Client{
-		Env: h.d.Env, Conf: h.d.Conf(), Local: rpc.Table{op.Handle(api.NewClient(h.d.Env.FS).TryHealthChecks)},
-	}
+	local := op.Handle(api.TryHealthChecks.Via(api.NewClient(h.d.Env.FS)))
+	members := peer.Client{Env: h.d.Env, Conf: h.d.Conf(), Local: rpc.Table{local}}
 	for _, r := range peer.CallAll(ctx, members, nodes, op, api.HealthTrials{Checks: q.HealthChecks}) {
 		out[r.Node] = r.Out
 		if r.Err != nil {
@@ -85,9 +84,9 @@ func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) 
 }
 
 // serveHealthChecks is the other side of askHealthChecks.
-func (h *daemonHost) serveHealthChecks(ctx context.Context, in *api.HealthTrials) (any, error) {
-	var name string
-	if err := h.whenManaging(ctx, func() error { name = h.Name(); return nil }); err != nil {
+func (h *daemonHost) serveHealthChecks(ctx context.Context, in api.HealthTrials) ([]api.Finding, error) {
+	name, err := askCore(ctx, h, h.Name)
+	if err != nil {
 		return nil, err
 	}
 	return h.answerQuestion(ctx, h.d.Conf(), name, preflight.Question{HealthChecks: in.Checks}, fromNodeAPI), nil

@@ -5,7 +5,6 @@ package rgmanagerhost
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"time"
 
@@ -71,11 +70,11 @@ func (i inspection) validFor(resources *resource.Set, now time.Time) bool {
 }
 
 // rivals asks all nodes, and returns what each one has found.
-func (h *daemonHost) rivals(r *http.Request) (any, error) {
+func (h *daemonHost) rivals(ctx context.Context) ([]api.Rivals, error) {
 	out := []api.Rivals{}
 	var self cluster.NodeID
 	claimed := false
-	err := h.whenManaging(r.Context(), func() error {
+	err := h.whenManaging(ctx, func() error {
 		self = h.Self().Node
 		claimed = h.Resources() != nil && len(rivals.Claims(h.Resources(), "")) > 0
 		return nil
@@ -83,7 +82,7 @@ func (h *daemonHost) rivals(r *http.Request) (any, error) {
 	if err != nil || !claimed {
 		return out, err
 	}
-	nodes, answers, err := h.queryMembers(r.Context(), "", answersLimit)
+	nodes, answers, err := h.queryMembers(ctx, "", answersLimit)
 	for _, n := range nodes {
 		found, answered := answers[n]
 		if !answered {

@@ -102,7 +102,7 @@ func answerRank(a api.Answer) int {
 
 // promote carries out an administrator's request to promote the instance on a node. With AcceptLoss, that is allowed
 // even if the instance may lack commits.
-func (h *daemonHost) promote(ctx context.Context, in *api.Promote) (any, error) {
+func (h *daemonHost) promote(ctx context.Context, in api.Promote) (api.Answer, error) {
 	tooLong := len(in.By) > maxName || len(in.Service) > maxName
 	if tooLong || strings.ContainsFunc(in.By, unicode.IsControl) {
 		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
@@ -154,36 +154,28 @@ func (h *daemonHost) awaitPositions(ctx context.Context, service string) {
 }
 
 // attributes answers with all node attributes.
-func (h *daemonHost) attributes(r *http.Request) (any, error) {
-	all := make(chan []api.Attribute, 1)
-	if err := h.whenManaging(r.Context(), func() error { all <- h.Core().Attributes(); return nil }); err != nil {
-		return nil, err
-	}
-	return <-all, nil
+func (h *daemonHost) attributes(ctx context.Context) ([]api.Attribute, error) {
+	return askCore(ctx, h, func() []api.Attribute { return h.Core().Attributes() })
 }
 
 // dampenings answers with the delays of the node attributes.
-func (h *daemonHost) dampenings(r *http.Request) (any, error) {
-	all := make(chan []api.Dampening, 1)
-	if err := h.whenManaging(r.Context(), func() error { all <- h.Core().Dampenings(); return nil }); err != nil {
-		return nil, err
-	}
-	return <-all, nil
+func (h *daemonHost) dampenings(ctx context.Context) ([]api.Dampening, error) {
+	return askCore(ctx, h, func() []api.Dampening { return h.Core().Dampenings() })
 }
 
 // dampen sets the delay of a node attribute.
-func (h *daemonHost) dampen(ctx context.Context, in *api.Dampen) (any, error) {
+func (h *daemonHost) dampen(ctx context.Context, in api.Dampen) (api.Answer, error) {
 	badName := in.Name != "" && !resource.IsAttributeName(in.Name)
 	badDelay := in.Seconds < 0 || in.Seconds > api.MaxDampening
 	if badName || badDelay {
-		return nil, unixhttp.Refuse(http.StatusBadRequest,
+		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("a delay needs the name of an attribute, and must be 0 to %d seconds", api.MaxDampening))
 	}
-	return h.submitForAnswer(ctx, state.Dampen(*in))
+	return h.submitForAnswer(ctx, state.Dampen(in))
 }
 
 // setAttribute changes a node attribute.
-func (h *daemonHost) setAttribute(ctx context.Context, in *api.SetAttribute) (any, error) {
+func (h *daemonHost) setAttribute(ctx context.Context, in api.SetAttribute) (api.Answer, error) {
 	transient := in.Lifetime == api.UntilReboot && in.Node != ""
 	var err error
 	switch {
@@ -199,9 +191,9 @@ func (h *daemonHost) setAttribute(ctx context.Context, in *api.SetAttribute) (an
 		err = fmt.Errorf("a node name must have at most %d bytes", maxName)
 	}
 	if err != nil {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
-	q := state.SetAttribute(*in)
+	q := state.SetAttribute(in)
 	a, err := h.submitForAnswer(ctx, q)
 	awaitsDisk := in.AwaitSaved && in.Lifetime == api.Forever
 	if err == nil && awaitsDisk {

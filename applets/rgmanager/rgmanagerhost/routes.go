@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/state"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -29,60 +30,60 @@ import (
 // waits 10 s.
 const engineStatusLimit = 5 * time.Second
 
-// registerRoutes is the route table of the control socket. Each route has a method of api.Client. Some paths have
-// older words than their handlers (vouch, disarm, strike and trial). They stay for compatibility with the programs
-// of other releases.
+// registerRoutes binds the calls of the control socket to their handlers.
 func (h *daemonHost) registerRoutes() {
-	h.d.HandleFunc("GET /v1/status", atMost(func() int { return h.d.Conf().RM.StatusMax }, unixhttp.Answer(h.status)))
-	h.d.HandleFunc("POST /v2/request", api.TakeRequester(unixhttp.Take(h.request)))
-	h.d.HandleFunc("POST /v1/promote", api.TakeRequester(unixhttp.Take(h.promote)))
-	h.d.HandleFunc("GET /v1/attributes", unixhttp.Answer(h.attributes))
-	h.d.HandleFunc("POST /v1/attributes", unixhttp.Take(h.setAttribute))
-	h.d.HandleFunc("GET /v1/attributes/dampenings", unixhttp.Answer(h.dampenings))
-	h.d.HandleFunc("POST /v1/attributes/dampenings", unixhttp.Take(h.dampen))
-	h.d.HandleFunc("POST /v1/lock", api.TakeRequester(unixhttp.Take(h.lock)))
-	h.d.HandleFunc("POST /v1/idle", api.TakeRequester(unixhttp.Take(h.idle)))
-	h.d.HandleFunc("GET /v1/changeover", unixhttp.Answer(h.changeover))
-	h.d.HandleFunc("GET /v1/self", unixhttp.Answer(h.self))
-	h.d.HandleFunc("POST /v1/vouch", unixhttp.Take(h.confirmInactive))
-	h.d.HandleFunc("POST /v1/standby", api.TakeRequester(unixhttp.Take(h.standby)))
-	h.d.HandleFunc("POST /v1/disarm", unixhttp.Take(h.setMaintenance))
-	h.d.HandleFunc("POST /v1/plan", unixhttp.Take(h.plan))
-	h.d.HandleFunc("POST /v1/forecast", unixhttp.Take(h.forecast))
-	h.d.HandleFunc("POST /v1/forecast/change", unixhttp.Take(h.forecastChange))
-	h.d.HandleFunc("POST /v1/strike", unixhttp.Take(h.serveKill))
-	h.d.HandleFunc("POST /v1/shutdown", unixhttp.Take(h.shutdown))
-	h.d.HandleFunc("GET /v1/why", unixhttp.Answer(h.why))
-	h.d.HandleFunc("GET /v1/history", unixhttp.Answer(h.history))
-	h.d.HandleFunc("GET /v1/observations", unixhttp.Answer(h.observer.answer))
-	h.d.HandleFunc("GET /v1/output", atMost(func() int { return maxOutputReaders }, unixhttp.Answer(h.lastOutput)))
-	h.d.HandleFunc("GET /v1/rivals", unixhttp.Answer(h.rivals))
-	h.d.HandleFunc("POST /v1/trial", unixhttp.Take(h.servePreflight))
-	h.d.HandleFunc("POST /v1/trial/health", unixhttp.Take(h.serveHealthChecks))
-	h.d.HandleFunc("POST /v1/disks/measure", unixhttp.Take(h.measureDisks))
-	h.d.HandleFunc("GET /v1/weight", h.weight)
-	h.d.HandleFunc("GET /v1/changes", h.changes)
-	h.d.HandleFunc("GET /v1/metrics", h.serveMetrics)
+	h.d.Handle(
+		atMost(func() int { return h.d.Conf().RM.StatusMax }, api.GetStatus.Handle(h.clusterStatus)),
+		atMost(func() int { return maxOutputReaders }, api.GetOutput.Handle(h.lastOutput)),
+		api.WatchStatus.Handle(h.changes),
+		api.RequestService.Handle(h.request),
+		api.PromoteNode.Handle(h.promote),
+		api.LockServices.Handle(h.lock),
+		api.AssumeIdle.Handle(h.idle),
+		api.SetStandby.Handle(h.standby),
+		api.SetServicesMaintenance.Handle(h.setMaintenance),
+		api.ShutDown.Handle(h.shutdown),
+		api.KillService.Handle(h.serveKill),
+		api.MeasureDisks.Handle(h.measureDisks),
+		api.GetAttributes.Handle(h.attributes),
+		api.ChangeAttribute.Handle(h.setAttribute),
+		api.GetDampenings.Handle(h.dampenings),
+		api.SetDampening.Handle(h.dampen),
+		api.GetSelf.Handle(h.self),
+		api.GetChangeover.Handle(h.changeover),
+		api.GetWeight.Handle(h.weight),
+		api.ConfirmInactive.Handle(h.confirmInactive),
+		api.GetWhy.Handle(h.why),
+		api.GetDecisions.Handle(h.history),
+		api.GetObservations.Handle(h.observer.answer),
+		api.GetRivals.Handle(h.rivals),
+		api.GetPlan.Handle(h.plan),
+		api.GetForecasts.Handle(h.forecast),
+		api.ForecastChange.Handle(h.forecastChange),
+		api.Preflight.Handle(h.servePreflight),
+		api.TryHealthChecks.Handle(h.serveHealthChecks),
+		api.GetMetrics(api.RGManager).Handle(h.serveMetrics),
+	)
 }
 
-func (h *daemonHost) shutdown(ctx context.Context, in *api.Shutdown) (any, error) {
+func (h *daemonHost) shutdown(ctx context.Context, in api.Shutdown) error {
 	err := h.inLoop(ctx, func() error { h.Shutdown(in.Keep); return nil })
-	return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+	return unixhttp.Refuse(http.StatusBadRequest, err)
 }
 
-// atMost passes at most limit() requests at a time to h, and tells further clients to try again, as rgmanager's
+// atMost passes at most limit() requests at a time to row, and tells further clients to try again, as rgmanager's
 // attribute statusmax does. A limit of 0 allows any number.
-func atMost(limit func() int, h http.HandlerFunc) http.HandlerFunc {
+func atMost(limit func() int, row api.Row) api.Row {
 	var active atomic.Int64
-	return func(w http.ResponseWriter, r *http.Request) {
+	return api.Row{Route: row.Route, Serve: func(w http.ResponseWriter, r *http.Request) {
 		n := active.Add(1)
 		defer active.Add(-1)
 		if most := limit(); most > 0 && n > int64(most) {
 			unixhttp.Fail(w, http.StatusServiceUnavailable, errors.New(api.ResultAgain.String()))
 			return
 		}
-		h(w, r)
-	}
+		row.Serve(w, r)
+	}}
 }
 
 // inLoop runs f in the loop, and returns its error. While there is no core yet, it answers that the daemon is
@@ -113,23 +114,25 @@ func (h *daemonHost) whenManaging(ctx context.Context, f func() error) error {
 	})
 }
 
+// askCore is whenManaging for a function with a result. After an error, it returns the zero value.
+func askCore[T any](ctx context.Context, h *daemonHost, f func() T) (T, error) {
+	var result, zero T
+	if err := h.whenManaging(ctx, func() error { result = f(); return nil }); err != nil {
+		return zero, err
+	}
+	return result, nil
+}
+
 // changeover answers how far this node is with a new configuration.
-func (h *daemonHost) changeover(r *http.Request) (any, error) {
-	var c api.Changeover
-	err := h.d.Loop.Do(r.Context(), func() {
+func (h *daemonHost) changeover(ctx context.Context) (api.Changeover, error) {
+	return daemon.Ask(ctx, h.d.Loop, func() (c api.Changeover) {
 		if h.Core() != nil {
 			c.Version, c.Services = h.Core().ConfigProgress()
 			c.StaleDisks = h.Core().StaleDisks()
 		}
+		return c
 	})
-	if err != nil {
-		return nil, err
-	}
-	return c, nil
 }
-
-// status answers with everything that clustat shows.
-func (h *daemonHost) status(r *http.Request) (any, error) { return h.clusterStatus(r.Context()) }
 
 // clusterStatus merges the core's report with the engine's membership. It must not be called in the loop.
 func (h *daemonHost) clusterStatus(ctx context.Context) (*api.Status, error) {
@@ -159,19 +162,19 @@ func (h *daemonHost) clusterStatus(ctx context.Context) (*api.Status, error) {
 const maxName = 256
 
 // request carries out what clusvcadm asks for a service.
-func (h *daemonHost) request(ctx context.Context, in *api.Request) (any, error) {
+func (h *daemonHost) request(ctx context.Context, in api.Request) (api.Answer, error) {
 	// The action "start" exists only for event scripts, which do not use this socket. Clients send "enable".
 	if in.Action == "start" || state.NewServiceRequest(in.Action, "", state.Options{}) == nil {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
+		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("no such action: %q", in.Action))
 	}
 	if in.Service == "" || len(in.Service) > maxName {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, fmt.Errorf("a service name must have 1 to %d bytes",
-			maxName))
+		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
+			fmt.Errorf("a service name must have 1 to %d bytes", maxName))
 	}
 	if in.Verify {
-		return h.requestVerified(ctx, *in)
+		return h.requestVerified(ctx, in)
 	}
-	return h.requestAll(ctx, in)
+	return h.requestAll(ctx, &in)
 }
 
 // requestAll carries out a request for a service, or for each of its instances.
@@ -254,7 +257,7 @@ func unanswered(ctx context.Context) error {
 
 // lock locks or unlocks all services. If in.Lock is nil, it only asks whether they are locked. Only that question is
 // answered with api.ResultYes, and all failures are negative.
-func (h *daemonHost) lock(ctx context.Context, in *api.Lock) (any, error) {
+func (h *daemonHost) lock(ctx context.Context, in api.Lock) (api.Lock, error) {
 	var req state.Request = state.QueryLock{}
 	if in.Lock != nil {
 		req = state.Unlock{}
@@ -271,25 +274,25 @@ func (h *daemonHost) lock(ctx context.Context, in *api.Lock) (any, error) {
 }
 
 // idle takes an administrator's confirmation that no service is running on a member whose rgmanager is not running.
-func (h *daemonHost) idle(ctx context.Context, in *api.Idle) (any, error) {
+func (h *daemonHost) idle(ctx context.Context, in api.Idle) (api.Answer, error) {
 	if len(in.By) > maxName || strings.ContainsFunc(in.By, unicode.IsControl) {
-		return nil, unixhttp.Refuse(http.StatusBadRequest,
+		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
 			fmt.Errorf("the user name must be at most %d printable characters", maxName))
 	}
 	return h.submitForAnswer(ctx, state.AssumeIdle{RequestedBy: in.By, Node: in.Node})
 }
 
 // self tells an agent the name of its node.
-func (h *daemonHost) self(r *http.Request) (any, error) {
+func (h *daemonHost) self(ctx context.Context) (api.Self, error) {
 	name := make(chan string, 1)
-	if err := h.inLoop(r.Context(), func() error { name <- h.Name(); return nil }); err != nil {
-		return nil, err
+	if err := h.inLoop(ctx, func() error { name <- h.Name(); return nil }); err != nil {
+		return api.Self{}, err
 	}
 	return api.Self{Name: <-name}, nil
 }
 
 // confirmInactive tells an agent whether it may take a resource from another node.
-func (h *daemonHost) confirmInactive(ctx context.Context, in *api.ConfirmInactiveRequest) (any, error) {
+func (h *daemonHost) confirmInactive(ctx context.Context, in api.ConfirmInactiveRequest) (api.Answer, error) {
 	var node cluster.NodeID
 	if n := h.d.Conf().Node(in.Node); n != nil {
 		node = cluster.NodeID(n.ID)
@@ -304,7 +307,7 @@ func (h *daemonHost) confirmInactive(ctx context.Context, in *api.ConfirmInactiv
 const temporaryStandbyVersion = 9
 
 // standby takes a node out of service, or back.
-func (h *daemonHost) standby(ctx context.Context, in *api.Standby) (any, error) {
+func (h *daemonHost) standby(ctx context.Context, in api.Standby) (api.Answer, error) {
 	var req state.Request = state.EndStandby{Node: in.Node}
 	if in.On {
 		req = state.Standby{Node: in.Node, Temporary: in.Temporary}
@@ -312,11 +315,12 @@ func (h *daemonHost) standby(ctx context.Context, in *api.Standby) (any, error) 
 	if in.Temporary {
 		var version uint8
 		if err := h.whenManaging(ctx, func() error { version = h.Core().Version(); return nil }); err != nil {
-			return nil, err
+			return api.Answer{}, err
 		}
 		// An older daemon refuses the unknown field with the same status, so the client sees one kind of refusal.
 		if version < temporaryStandbyVersion {
-			return nil, unixhttp.Refuse(http.StatusBadRequest, errors.New("a member has an older release of haobox"))
+			return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
+				errors.New("a member has an older release of haobox"))
 		}
 		return h.submitForAnswer(ctx, req)
 	}
@@ -324,9 +328,9 @@ func (h *daemonHost) standby(ctx context.Context, in *api.Standby) (any, error) 
 }
 
 // setMaintenance turns maintenance mode on or off.
-func (h *daemonHost) setMaintenance(ctx context.Context, in *api.Maintenance) (any, error) {
+func (h *daemonHost) setMaintenance(ctx context.Context, in api.Maintenance) (api.Answer, error) {
 	if err := in.Check(); err != nil {
-		return nil, unixhttp.Refuse(http.StatusBadRequest, err)
+		return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest, err)
 	}
 	var req state.Request = state.EndMaintenance{}
 	if in.Seconds > 0 { // Until is this node's time of day. The core converts it to cluster time before it sends it.
@@ -340,7 +344,7 @@ func (h *daemonHost) setMaintenance(ctx context.Context, in *api.Maintenance) (a
 }
 
 // submitAndSave is submitForAnswer for a setting. It also waits until the settings of subject are saved.
-func (h *daemonHost) submitAndSave(ctx context.Context, req state.Request, subject string) (any, error) {
+func (h *daemonHost) submitAndSave(ctx context.Context, req state.Request, subject string) (api.Answer, error) {
 	a, err := h.submitForAnswer(ctx, req)
 	if err == nil {
 		a.Unsaved = h.awaitSaved(ctx, subject)
@@ -355,11 +359,10 @@ func (h *daemonHost) submitForAnswer(ctx context.Context, req state.Request) (ap
 }
 
 // why answers with the state of a service and the decisions about it.
-func (h *daemonHost) why(r *http.Request) (any, error) {
+func (h *daemonHost) why(ctx context.Context, asked string) (api.Why, error) {
 	var out api.Why
 	var live []api.Event
-	asked := r.URL.Query().Get("service")
-	err := h.whenManaging(r.Context(), func() error {
+	err := h.whenManaging(ctx, func() error {
 		name := h.Core().FullName(asked)
 		for _, g := range h.Core().Report().Services {
 			if g.Name == name {
@@ -375,14 +378,14 @@ func (h *daemonHost) why(r *http.Request) (any, error) {
 		return unixhttp.Refuse(http.StatusNotFound, fmt.Errorf("there is no service %s", name))
 	})
 	if err != nil {
-		return nil, err
+		return api.Why{}, err
 	}
-	outputs, err := h.eventLog.Events(r.Context(), api.EventQuery{Kind: api.EventOutput, Service: out.Service.Name})
+	outputs, err := h.eventLog.Events(ctx, api.EventQuery{Kind: api.EventOutput, Service: out.Service.Name})
 	if err == nil {
 		out.Outputs = api.LastOutputs(outputs)
-		out.Decisions, err = h.withSavedDecisions(r.Context(), out.Service.Name, live)
+		out.Decisions, err = h.withSavedDecisions(ctx, out.Service.Name, live)
 	}
-	return &out, err
+	return out, err
 }
 
 // decisions returns decisions in the form of the API, with the names of their nodes.
@@ -410,9 +413,9 @@ func (h *daemonHost) decisions(all []state.Decision) (out []api.Decision) {
 }
 
 // plan answers what would happen after an event.
-func (h *daemonHost) plan(ctx context.Context, in *api.PlanRequest) (any, error) {
+func (h *daemonHost) plan(ctx context.Context, in api.PlanRequest) (api.Plan, error) {
 	if err := h.preview(ctx, in.Event); err != nil {
-		return nil, err
+		return api.Plan{}, err
 	}
 	var out api.Plan
 	err := h.whenManaging(ctx, func() error {
@@ -426,5 +429,8 @@ func (h *daemonHost) plan(ctx context.Context, in *api.PlanRequest) (any, error)
 		}
 		return nil
 	})
-	return &out, unixhttp.Refuse(http.StatusBadRequest, err)
+	if err != nil {
+		return api.Plan{}, unixhttp.Refuse(http.StatusBadRequest, err)
+	}
+	return out, nil
 }

@@ -7,6 +7,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/haobox/haobox/internal/api"
 )
 
 // TestAtMost: while one client is served the next one is told to try again, and
@@ -15,13 +17,13 @@ func TestAtMost(t *testing.T) {
 	t.Parallel()
 	inside, leave := make(chan bool), make(chan bool)
 	limit := 1
-	h := atMost(func() int { return limit }, func(http.ResponseWriter, *http.Request) {
+	h := atMost(func() int { return limit }, api.Row{Serve: func(http.ResponseWriter, *http.Request) {
 		inside <- true
 		<-leave
-	})
+	}})
 	ask := func() *httptest.ResponseRecorder {
 		w := httptest.NewRecorder()
-		h(w, httptest.NewRequest(http.MethodGet, "/v1/status", nil))
+		h.Serve(w, httptest.NewRequest(http.MethodGet, "/v1/status", nil))
 		return w
 	}
 	done := make(chan int)

@@ -66,7 +66,7 @@ func (at *Attributes) Value(id cluster.NodeID, name string) (value string, set b
 	return c.Value, c.On
 }
 
-// All returns all attributes, in the order of api.Client.Attributes.
+// All returns all attributes, in the order of api.GetAttributes.
 func (at *Attributes) All() []api.Attribute {
 	all := []api.Attribute{}
 	add := func(table Settings, lifetime api.Lifetime) {

@@ -314,8 +314,8 @@ func (w *Worker) activateEmbedded(
 	_ = revision.Announce(w.Env.FS, revision.Announcement{Revision: r}) // The reload works without it.
 	defer revision.Withdraw(w.Env.FS)
 	daemons := w.daemons(QuestionLimit)
-	fencedErr := daemons.Reload(ctx, api.Fenced)
-	rgmanagerErr := daemons.Reload(ctx, api.RGManager) // It gets the file even if fenced has failed.
+	fencedErr := api.Reload(api.Fenced).Call(ctx, daemons)
+	rgmanagerErr := api.Reload(api.RGManager).Call(ctx, daemons) // It gets the file even if fenced has failed.
 	return false, cmp.Or(fencedErr, rgmanagerErr)
 }
 
@@ -384,7 +384,7 @@ func (w *Worker) stopNode(ctx context.Context, in ricci.Vars) (ricci.Vars, error
 		// would stay down after the next start.)
 		// The call fails if this node has already lost quorum or rgmanager. No service can move here then, so the
 		// error is ignored.
-		_, _ = w.daemons(rgmanagerLimit).Lock(ctx, api.Lock{Lock: new(true)})
+		_, _ = api.LockServices.Call(ctx, w.daemons(rgmanagerLimit), api.Lock{Lock: new(true)})
 	}
 	if err := w.systemctl(ctx, "stop", target); err != nil {
 		return nil, err

@@ -23,7 +23,8 @@ func AwaitInRace(ctx context.Context, env platform.Env, won bool) *agentproto.Fa
 	if ticket == "" { // Somebody else has started the agent, so there is nobody to ask.
 		return nil
 	}
-	if err := api.NewClient(env.FS).AwaitPermit(ctx, api.PermitRequest{Ticket: ticket, Won: won}); err != nil {
+	err := api.AwaitPermit.Call(ctx, api.NewClient(env.FS), api.PermitRequest{Ticket: ticket, Won: won})
+	if err != nil {
 		return &agentproto.FaultError{
 			Detail: "the fence request was not sent, because fenced did not permit it: " + err.Error(),
 		}

@@ -23,7 +23,7 @@ type Source struct {
 // Events returns the events that q selects, oldest first. An error says why the daemon did
 // not answer. The events are then those of its file, and nil if that cannot be read either.
 func (s Source) Events(ctx context.Context, q api.EventQuery) ([]api.Event, error) {
-	events, err := s.Client.Events(ctx, s.Daemon, q)
+	events, err := api.GetEvents(s.Daemon).Call(ctx, s.Client, q)
 	if err == nil || s.Conf == nil {
 		return events, err
 	}

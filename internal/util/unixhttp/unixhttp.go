@@ -2,7 +2,7 @@
 // unix socket that only root and the daemon's own user may open, so that
 // "curl --unix-socket" works as well. The routes and their types are in package api.
 //
-// A handler is made by Answer or Take, or calls Reply and Fail. An error is the object
+// A handler calls Reply or Fail. An error is the object
 // {"error": "text"} with a status of 400 or above; see also Starting. Client reads both. The
 // socket itself, with its access rights, is the business of the caller of Serve.
 package unixhttp
@@ -98,7 +98,7 @@ func Read(r *http.Request, v any) error {
 	return nil
 }
 
-// Refuse gives err the status that Answer and Take report it with. nil stays nil.
+// Refuse gives err the status that StatusOf returns. nil stays nil.
 func Refuse(status int, err error) error {
 	if err == nil {
 		return nil
@@ -121,32 +121,12 @@ func IsStarting(err error) bool {
 	return is && e.starting
 }
 
-// Answer returns a handler that replies with what f returns. An error has the status
-// 503, unless it comes from Refuse.
-func Answer(f func(*http.Request) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		v, err := f(r)
-		var refused *Error
-		switch {
-		case err == nil:
-			Reply(w, v)
-		case errors.As(err, &refused):
-			Fail(w, refused.Status, err)
-		default:
-			Fail(w, http.StatusServiceUnavailable, err)
-		}
+// StatusOf returns the status with which a daemon reports an error: that of Refuse, or else 503.
+func StatusOf(err error) int {
+	if refused, is := errors.AsType[*Error](err); is {
+		return refused.Status
 	}
-}
-
-// Take is Answer for requests with a body. One that Read rejects gets the status 400.
-func Take[T any](f func(context.Context, *T) (any, error)) http.HandlerFunc {
-	return Answer(func(r *http.Request) (any, error) {
-		in := new(T)
-		if err := Read(r, in); err != nil {
-			return nil, Refuse(http.StatusBadRequest, err)
-		}
-		return f(r.Context(), in)
-	})
+	return http.StatusServiceUnavailable
 }
 
 // Serve answers requests from l until ctx is done, and closes l.

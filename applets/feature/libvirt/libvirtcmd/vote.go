@@ -50,7 +50,7 @@ func castVote(c *cli.Context, env platform.Env) error {
 	if err := q.Check(); err != nil {
 		return exit.Errorf(cmdline.ExitUsage, "haobox vote: %v", err)
 	}
-	if err := api.NewClient(env.FS).Vote(c.Context, q); err != nil {
+	if err := api.Vote.Call(c.Context, api.NewClient(env.FS), q); err != nil {
 		return cmdline.Fail("haobox vote: tell fenced: %v", err)
 	}
 	return nil

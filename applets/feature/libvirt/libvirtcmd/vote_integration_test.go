@@ -31,7 +31,7 @@ func fenceDomain(t *testing.T) *cmdtest.Node {
 func TestVote(t *testing.T) {
 	n := fenceDomain(t)
 	watched := func(t *testing.T) bool {
-		nodes, err := api.NewClient(n.Env(t).FS).FenceNodes(t.Context())
+		nodes, err := api.GetFenceNodes.Call(t.Context(), api.NewClient(n.Env(t).FS))
 		if err != nil {
 			t.Fatal(err)
 		}

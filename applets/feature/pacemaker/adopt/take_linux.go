@@ -421,7 +421,8 @@ func (r *run) startInMaintenance(ctx context.Context) (api.Plan, error) {
 	if err != nil {
 		return api.Plan{}, err
 	}
-	plan, err := daemons.Plan(ctx, "arm") // This is a dry run of turning maintenance mode off.
+	// This is a dry run of turning maintenance mode off.
+	plan, err := api.GetPlan.Call(ctx, daemons, api.PlanRequest{Event: "arm"})
 	if err == nil && plan.Result != api.ResultOK.String() {
 		err = fmt.Errorf("maintenance mode cannot be turned off yet: %s", plan.Result)
 	}
@@ -435,7 +436,7 @@ func notAdopted(ctx context.Context, daemons api.Client) (string, error) {
 	if i := slices.IndexFunc(units, func(u platform.Unit) bool { return u.Active == "failed" }); i >= 0 {
 		return "", fmt.Errorf(`%s has failed: "journalctl -u %[1]s" says why`, units[i].Name)
 	}
-	s, err := daemons.Status(ctx)
+	s, err := api.GetStatus.Call(ctx, daemons)
 	if err != nil {
 		return "the daemons of this node", nil
 	}

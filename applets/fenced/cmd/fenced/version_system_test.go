@@ -80,7 +80,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 		t.Helper()
 		platformtest.Eventually(t, fmt.Sprintf("the fence domain has %d members", want), func() error {
 			var err error
-			in, err = api.NewClient(env.FS).FenceDomain(t.Context())
+			in, err = api.GetFenceDomain.Call(t.Context(), api.NewClient(env.FS))
 			if err != nil {
 				return err
 			}

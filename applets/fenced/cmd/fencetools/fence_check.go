@@ -216,7 +216,7 @@ func (t *checkCmd) checkCluster(ctx context.Context, conf *config.Config) error 
 		return t.unable(checkExitNotReady, "node is not quorate")
 	}
 	announce("node is in fence domain")
-	domain, err := api.NewClient(t.env.FS).FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, api.NewClient(t.env.FS))
 	if err != nil || !domain.Joined {
 		return t.unable(checkExitNotReady, "node is not part of the fence domain")
 	}

@@ -143,7 +143,7 @@ func showHistory(c *cli.Context, env platform.Env, conf *config.Config) error {
 	if err := show(past...); err != nil || !c.Bool("follow") {
 		return err
 	}
-	err = client.WatchFenceHistory(c.Context, func(op api.FenceOp) error {
+	err = api.WatchFenceHistory.Watch(c.Context, client, func(op api.FenceOp) error {
 		// Skip the operations that were already printed above.
 		if slices.ContainsFunc(past, func(o api.FenceOp) bool { return o.Node == op.Node && o.End.Equal(op.End) }) {
 			return nil

@@ -80,12 +80,13 @@ func qdiskAction(ctx context.Context, env platform.Env, action string, v *agentp
 		return agentproto.ExitOK
 	case agentproto.Monitor:
 		attempt = "ask qdiskd"
-		_, err = client.DiskStatus(ctx)
+		_, err = api.GetDiskStatus.Call(ctx, client)
 	case agentproto.Status:
 		attempt = "check that " + node + " can be fenced"
 		err = awaitGuarantee(ctx, env.Clock, client, node, v.Duration("status_timeout"))
 	case agentproto.Off, agentproto.Reboot:
-		err = client.WithLimit(config.QdiskFenceLimit(longestWatchdog)).FenceByDisk(ctx, node)
+		err = api.FenceByDisk.Call(ctx, client.WithLimit(config.QdiskFenceLimit(longestWatchdog)),
+			api.DiskFence{Node: node})
 	default: // The remaining actions list the nodes.
 		attempt, err = action, errors.New("this agent has no list of nodes; see cman_tool nodes")
 	}
@@ -105,7 +106,7 @@ func qdiskAction(ctx context.Context, env platform.Env, action string, v *agentp
 func awaitGuarantee(ctx context.Context, clock platform.Clock, c api.Client, node string, limit time.Duration) error {
 	var err error
 	for range platform.Poll(ctx, clock, qdiskStartPause, limit) {
-		err = c.CheckFenceByDisk(ctx, node)
+		err = api.CheckFenceByDisk.Call(ctx, c, api.DiskFence{Node: node})
 		var answer *unixhttp.Error
 		notReady := errors.As(err, &answer) && answer.Status == http.StatusServiceUnavailable
 		starting := api.IsNotRunning(err) || notReady

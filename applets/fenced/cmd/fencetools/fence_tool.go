@@ -165,7 +165,9 @@ func (t *toolCmd) pollUntil(seconds int, waiting string, done func() bool) bool 
 
 func (t *toolCmd) client() api.Client { return api.NewClient(t.env.FS) }
 
-func (t *toolCmd) domain() (api.FenceDomain, error) { return t.client().FenceDomain(t.ctx) }
+func (t *toolCmd) domain() (api.FenceDomain, error) {
+	return api.GetFenceDomain.Call(t.ctx, t.client())
+}
 
 // ls prints the domain. Where there is none, standard output stays empty.
 func (t *toolCmd) ls() error {
@@ -194,7 +196,7 @@ func (t *toolCmd) ls() error {
 }
 
 func (t *toolCmd) dump() error {
-	text, err := t.client().Dump(t.ctx, api.Fenced)
+	text, err := api.GetDump(api.Fenced).Call(t.ctx, t.client())
 	if err == nil {
 		_, err = t.env.Stdout.Write(text)
 	}
@@ -231,7 +233,7 @@ func (t *toolCmd) join() error {
 	if t.membersWait != 0 && !t.pollUntil(t.membersWait, "delaying for members", complete) {
 		t.warn("continuing without all members")
 	}
-	err = t.client().JoinFenceDomain(t.ctx)
+	err = api.JoinFenceDomain.Call(t.ctx, t.client())
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return t.die("fenced not running, no lockfile")
@@ -286,7 +288,7 @@ func (t *toolCmd) leave() error {
 	if len(dependents) > 0 {
 		return t.die("cannot leave due to active systems")
 	}
-	err = t.client().LeaveFenceDomain(t.ctx)
+	err = api.LeaveFenceDomain.Call(t.ctx, t.client())
 	var refused *unixhttp.Error
 	switch {
 	case errors.As(err, &refused) && refused.Status == http.StatusConflict:

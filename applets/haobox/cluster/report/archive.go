@@ -32,9 +32,9 @@ type Source struct {
 }
 
 // jsonSource returns the source that has a daemon's answer as one line of JSON.
-func jsonSource[T any](name string, get func(api.Client, context.Context) (T, error)) Source {
+func jsonSource[T any](name string, query api.Query[T]) Source {
 	return Source{Name: name, Ask: func(ctx context.Context, c api.Client) ([]byte, error) {
-		answer, err := get(c, ctx)
+		answer, err := query.Call(ctx, c)
 		if err != nil {
 			return nil, err
 		}
@@ -44,13 +44,6 @@ func jsonSource[T any](name string, get func(api.Client, context.Context) (T, er
 		}
 		text, err := json.Marshal(answer)
 		return append(text, '\n'), err
-	}}
-}
-
-// textSource returns the source that has a text of a daemon, as it comes.
-func textSource(name string, d api.Daemon, get func(api.Client, context.Context, api.Daemon) ([]byte, error)) Source {
-	return Source{Name: name, Ask: func(ctx context.Context, c api.Client) ([]byte, error) {
-		return get(c, ctx, d)
 	}}
 }
 
@@ -74,12 +67,12 @@ func Sources(subjects []string) []Source {
 		// This is the list, and not the saved record of operations. That has command lines, in which passwords cannot
 		// be identified.
 		ours("history/operations.json", "haobox", "cluster", "operation", "list", "--json"),
-		jsonSource("status/rgmanager.json", api.Client.Status),
-		textSource("status/metrics.txt", api.RGManager, api.Client.Metrics),
-		jsonSource("status/qdiskd.json", api.Client.DiskStatus),
-		textSource("log/rgmanager.debug", api.RGManager, api.Client.Dump),
-		textSource("log/fenced.debug", api.Fenced, api.Client.Dump),
-		textSource("log/qdiskd.debug", api.Qdiskd, api.Client.Dump),
+		jsonSource("status/rgmanager.json", api.GetStatus),
+		{Name: "status/metrics.txt", Ask: api.GetMetrics(api.RGManager).Call},
+		jsonSource("status/qdiskd.json", api.GetDiskStatus),
+		{Name: "log/rgmanager.debug", Ask: api.GetDump(api.RGManager).Call},
+		{Name: "log/fenced.debug", Ask: api.GetDump(api.Fenced).Call},
+		{Name: "log/qdiskd.debug", Ask: api.GetDump(api.Qdiskd).Call},
 		program("log/journal.txt", "journalctl", "--no-pager", "-o", "short-precise", "-n", "50000", "-u", "haobox-*",
 			"-u", "corosync", "-u", "pacemaker", "-u", "dlm"),
 		program("log/kernel.txt", "dmesg", "-T"),

@@ -182,7 +182,7 @@ func (Checks) Expect(
 	}
 	next = confchange.UnderOldNames(old, next)
 	byService := effects(old, next)
-	st, err := api.NewClient(env.FS).WithLimit(configapply.AskLimit).Status(ctx)
+	st, err := api.GetStatus.Call(ctx, api.NewClient(env.FS).WithLimit(configapply.AskLimit))
 	unknown := err != nil && !api.IsNotRunning(err)
 	switch {
 	case unknown && len(byService) > 0: // rgmanager may be running services that the change could break.

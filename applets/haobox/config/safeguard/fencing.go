@@ -45,7 +45,8 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candid
 	}
 	ctx, cancel := context.WithTimeout(ctx, ondemand.CheckLimit)
 	defer cancel()
-	domain, _ := api.NewClient(env.FS).FenceDomain(ctx) // Without fenced, no node is known to be a member.
+	// Without fenced, no node is known to be a member.
+	domain, _ := api.GetFenceDomain.Call(ctx, api.NewClient(env.FS))
 	problems, warnings = compareAbsent(conf, domain.Nodes, ondemand.LoadIdentities(env.FS, conf.Name))
 	if problems != nil || !conf.FenceDaemon.Prove { // Without Prove, cluster.conf forbids automatic status queries.
 		return problems, warnings

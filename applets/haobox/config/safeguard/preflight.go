@@ -81,7 +81,7 @@ const (
 // repair of the fence device.
 func awaitRace(ctx context.Context, env platform.Env) (problems []string) {
 	for range platform.Poll(ctx, env.Clock, racePoll, raceLimit) {
-		domain, err := api.NewClient(env.FS).FenceDomain(ctx)
+		domain, err := api.GetFenceDomain.Call(ctx, api.NewClient(env.FS))
 		if err != nil || !domain.Racing {
 			return nil // Without fenced there is no race.
 		}
@@ -129,7 +129,7 @@ func tryResources(ctx context.Context, env platform.Env, c configapply.Candidate
 	// After any other error of the status, the request is still tried, and its own error refuses the change. If it
 	// succeeds, only the two checks below that need st are skipped.
 	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force}
-	result, err := api.NewClient(env.FS).Preflight(ctx, request)
+	result, err := api.Preflight.Call(ctx, api.NewClient(env.FS), request)
 	if err != nil {
 		return configapply.Findings{Problems: []string{"check the new resources: " + err.Error()}}
 	}
@@ -165,7 +165,7 @@ const (
 // configuration right away. progress may be nil.
 func statusOnceStarted(ctx context.Context, env platform.Env, progress func(string)) (st *api.Status, err error) {
 	for range platform.Poll(ctx, env.Clock, startPoll, startLimit) {
-		st, err = api.NewClient(env.FS).Status(ctx)
+		st, err = api.GetStatus.Call(ctx, api.NewClient(env.FS))
 		joining := err == nil && st.Quorate && slices.ContainsFunc(st.Nodes, isJoining)
 		if !unixhttp.IsStarting(err) && !joining {
 			break
@@ -191,7 +191,7 @@ func (Checks) TakeOver(ctx context.Context, env platform.Env, c configapply.Cand
 	request := api.PreflightRequest{
 		Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force,
 	}
-	result, err := api.NewClient(env.FS).Preflight(ctx, request)
+	result, err := api.Preflight.Call(ctx, api.NewClient(env.FS), request)
 	if err != nil {
 		return nil, fmt.Errorf("take over the units of the new resources: %w", err)
 	}
@@ -200,7 +200,7 @@ func (Checks) TakeOver(ctx context.Context, env platform.Env, c configapply.Cand
 
 // GiveBack implements configapply.Safeguards.
 func (Checks) GiveBack(ctx context.Context, env platform.Env, version int) ([]string, error) {
-	result, err := api.NewClient(env.FS).Preflight(ctx, api.PreflightRequest{GiveBack: version})
+	result, err := api.Preflight.Call(ctx, api.NewClient(env.FS), api.PreflightRequest{GiveBack: version})
 	if err != nil {
 		return nil, fmt.Errorf("restore the units of the new resources: %w; start them by hand", err)
 	}
@@ -246,7 +246,7 @@ func changesGuards(ctx context.Context, env platform.Env, c configapply.Candidat
 	if slices.Equal(unitsOf(c.Old), unitsOf(c.New)) {
 		return false
 	}
-	st, err := api.NewClient(env.FS).Status(ctx)
+	st, err := api.GetStatus.Call(ctx, api.NewClient(env.FS))
 	return err == nil && isWorking(st)
 }
 

@@ -66,7 +66,7 @@ func (Checks) Stop(ctx context.Context, env platform.Env, v configapply.Verifica
 		if !e.NeedsStop {
 			continue
 		}
-		st, err := daemons.Status(ctx)
+		st, err := api.GetStatus.Call(ctx, daemons)
 		if err == nil {
 			e.Service = st.PresentName(e.Service) // Before a rollback, it has the name that the change gave it.
 		}
@@ -78,7 +78,7 @@ func (Checks) Stop(ctx context.Context, env platform.Env, v configapply.Verifica
 		if e.ExtendsDisk {
 			action = "disable"
 		}
-		a, err := daemons.Request(ctx, api.Request{Service: e.Service, Action: action})
+		a, err := api.RequestService.Call(ctx, daemons, api.Request{Service: e.Service, Action: action})
 		if err == nil && a.Code != api.ResultOK {
 			err = errors.New(cmp.Or(a.Reason, a.Text))
 		}
@@ -115,12 +115,13 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 		// An empty Lock request only asks, and changes nothing. But it is delivered in the same order as all other
 		// messages of the cluster. So once it is answered, this node's status has the failures that were reported
 		// before.
-		_, _ = daemons.WithLimit(requestLimit).Lock(ctx, api.Lock{}) // The loop below handles a failure.
+		// The loop below handles a failure.
+		_, _ = api.LockServices.Call(ctx, daemons.WithLimit(requestLimit), api.Lock{})
 	}
 	// answered is when rgmanager last gave a usable status, and told is the last line of progress.
 	answered, told := env.Clock.Now(), ""
 	for {
-		st, err := daemons.Status(ctx)
+		st, err := api.GetStatus.Call(ctx, daemons)
 		now, found := env.Clock.Now(), assessment{}
 		switch {
 		case api.IsNotRunning(err) && now.Sub(answered) > restartLimit:
@@ -155,7 +156,7 @@ func (Checks) Verify(ctx context.Context, env platform.Env, v configapply.Verifi
 // statuses show whether a service runs, and rgmanager goes on with a request whose answer has timed out.
 func sendRequests(ctx context.Context, daemons api.Client, w *watch, requests []api.Request) {
 	for _, r := range requests {
-		a, err := daemons.WithLimit(requestLimit).Request(ctx, r)
+		a, err := api.RequestService.Call(ctx, daemons.WithLimit(requestLimit), r)
 		// The owner lacks the configuration so far, or the nodes are still probing after a thaw, so ask again.
 		if err == nil && (a.Code == api.ResultAgain || a.Code == api.ResultFrozen) {
 			delete(w.asked, r.Service)
@@ -365,7 +366,7 @@ func thawAfterCopies(ctx context.Context, env platform.Env, v configapply.Verifi
 		if !e.ExtendsDisk || !v.Restore {
 			continue
 		}
-		st, err := api.NewClient(env.FS).Status(ctx)
+		st, err := api.GetStatus.Call(ctx, api.NewClient(env.FS))
 		if err != nil {
 			return err
 		}

@@ -200,7 +200,7 @@ func (h Handlers) InspectMetrics(ctx context.Context, in PortQuery) (s PortState
 	if err != nil {
 		return s, err
 	}
-	s.Stopped = api.IsNotRunning(api.NewClient(env.FS).Ping(ctx, api.RGManager))
+	s.Stopped = api.IsNotRunning(api.Ping(api.RGManager).Call(ctx, api.NewClient(env.FS)))
 	sockets, _ := prober.Listening() // If the sockets cannot be listed, the port counts as free.
 	for _, socket := range sockets {
 		s.InUse = s.InUse || int(socket.Port()) == in.Port

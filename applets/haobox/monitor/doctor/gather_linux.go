@@ -423,7 +423,7 @@ func (e examiner) firewall(ctx context.Context, f *Facts) (answer, error) {
 
 // servicePorts asks rgmanager what the firewalls of all nodes do with the ports of the services.
 func (e examiner) servicePorts(ctx context.Context, _ *Facts) (answer, error) {
-	st, err := api.NewClient(e.env.FS).WithLimit(corosyncLimit).Status(ctx)
+	st, err := api.GetStatus.Call(ctx, api.NewClient(e.env.FS).WithLimit(corosyncLimit))
 	if err != nil {
 		return nil, nil // Other checks report an rgmanager that does not answer.
 	}
@@ -518,7 +518,7 @@ func (e examiner) fencing(ctx context.Context, f *Facts) (answer, error) {
 	if os.Geteuid() != 0 {
 		return nil, errRoot
 	}
-	domain, err := api.NewClient(e.env.FS).WithLimit(corosyncLimit).FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, api.NewClient(e.env.FS).WithLimit(corosyncLimit))
 	if err == nil && len(domain.Victims) > 0 {
 		return nil,
 			errors.New(`skipped, so as not to delay a fencing that is in progress; "haobox status" shows its progress`)

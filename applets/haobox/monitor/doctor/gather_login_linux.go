@@ -48,7 +48,7 @@ func (l *firstLogin) first(ask asker) asker {
 // knownAsRefused reports whether a password was refused in one of fenced's proofs, which are its own checks of the
 // fence devices.
 func (l *firstLogin) knownAsRefused(ctx context.Context) bool {
-	proofs, _ := l.fenced.Proofs(context.WithoutCancel(ctx)) // Without fenced, nothing is known.
+	proofs, _ := api.GetProofs.Call(context.WithoutCancel(ctx), l.fenced) // Without fenced, nothing is known.
 	return slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
 		return s.Proof != nil && slices.ContainsFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
 			return fence.PasswordRefused(a.Detail)

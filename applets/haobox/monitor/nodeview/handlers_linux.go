@@ -85,7 +85,7 @@ func (h *Handlers) Timeline(ctx context.Context, _ rpc.None) ([]status.Mark, err
 	// Ask rgmanager before fenced. In the other order, a node could be fenced between the two questions, and the
 	// timeline would show the start of its services without the fencing that allowed it.
 	rgmanager := h.history(api.RGManager, conf)
-	decisions, rgmanagerErr := rgmanager.Client.Decisions(ctx)
+	decisions, rgmanagerErr := api.GetDecisions.Call(ctx, rgmanager.Client)
 	if rgmanagerErr != nil {
 		// The file stands in for the daemon, whose error is the one to report.
 		saved, _ := rgmanager.Events(ctx, api.EventQuery{Kind: api.EventDecided})

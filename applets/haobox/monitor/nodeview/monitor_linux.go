@@ -104,12 +104,14 @@ func (m *monitor) start() {
 		m.bootedAt = m.env.Clock.Now().Add(-up).Round(time.Second)
 	}
 	daemons := api.NewClient(m.env.FS).WithLimit(questionLimit)
-	go m.follow(ctx, func(news func()) error { return daemons.WatchStatus(ctx, news) })
 	go m.follow(ctx, func(news func()) error {
-		return daemons.WatchFenceNodes(ctx, func(api.FenceNode) error { news(); return nil })
+		return api.WatchStatus.Watch(ctx, daemons, func(struct{}) error { news(); return nil })
 	})
 	go m.follow(ctx, func(news func()) error {
-		return daemons.WatchFenceHistory(ctx, func(api.FenceOp) error { news(); return nil })
+		return api.WatchFenceNodes.Watch(ctx, daemons, func(api.FenceNode) error { news(); return nil })
+	})
+	go m.follow(ctx, func(news func()) error {
+		return api.WatchFenceHistory.Watch(ctx, daemons, func(api.FenceOp) error { news(); return nil })
 	})
 	go func() {
 		for range m.wake {

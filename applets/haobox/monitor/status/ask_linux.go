@@ -20,7 +20,7 @@ import (
 // are errors: each says why that source has not answered. limit bounds each question. The returned error means that
 // the configuration cannot be read.
 func Ask(ctx context.Context, env platform.Env, limit time.Duration) (a daemon.NodeStatus, err error) {
-	a.Status, a.RGManager = api.NewClient(env.FS).WithLimit(limit).Status(ctx)
+	a.Status, a.RGManager = api.GetStatus.Call(ctx, api.NewClient(env.FS).WithLimit(limit))
 	if a.RGManager == nil {
 		a.Status.MaintenanceUntil = a.Status.MaintenanceUntil.Local()
 		return a, nil

@@ -23,7 +23,7 @@ func Shortfalls(ctx context.Context, env platform.Env) (lacks []api.Shortfall, k
 	ctx, cancel := context.WithTimeout(ctx, readinessLimit)
 	defer cancel()
 	for range platform.Poll(ctx, env.Clock, readinessPause, platform.NoLimit) {
-		st, err := api.NewClient(env.FS).WithLimit(pageLimit).Status(ctx)
+		st, err := api.GetStatus.Call(ctx, api.NewClient(env.FS).WithLimit(pageLimit))
 		if api.IsNotRunning(err) {
 			return nil, false
 		}

@@ -53,7 +53,7 @@ func AddSigns(ctx context.Context, env platform.Env, f *statuspage.Facts) {
 	go func() { direct <- search(ctx, env, f.Status, nodes) }()
 	power := make([]api.Power, len(nodes))
 	errs := parallel.Run(len(nodes), func(i int) (err error) {
-		power[i], err = api.NewClient(env.FS).WithLimit(pageLimit).Power(ctx, nodes[i])
+		power[i], err = api.GetPower.Call(ctx, api.NewClient(env.FS).WithLimit(pageLimit), nodes[i])
 		return err
 	})
 	f.Signs = <-direct

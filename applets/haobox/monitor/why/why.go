@@ -85,7 +85,7 @@ func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
 // service asks rgmanager. If that does not know the service now, the history may. If there is no such service, the
 // name may be that of a node that has left the configuration.
 func (a Asker) service(ctx context.Context, name string) (Answer, error) {
-	why, askErr := api.NewClient(a.Env.FS).Why(ctx, name)
+	why, askErr := api.GetWhy.Call(ctx, api.NewClient(a.Env.FS), name)
 	if askErr == nil {
 		events, _ := a.history(api.Fenced).Events(ctx, api.EventQuery{}) // The answer is useful without them.
 		why.FindTrigger(events)
@@ -133,7 +133,7 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	events, err := fenced.Events(ctx, api.EventQuery{}) // With an error, these are the events in the file, if any.
 	var nodes []api.FenceNode
 	if err == nil {
-		nodes, err = fenced.Client.FenceNodes(ctx)
+		nodes, err = api.GetFenceNodes.Call(ctx, fenced.Client)
 	}
 	mayBeNode := configured || conf == nil
 	noHistory := err != nil && events == nil
@@ -153,7 +153,7 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	if err != nil && fencedAnswered {
 		story.Notes = append(story.Notes, fmt.Sprintf("Service moves may be missing: %v", err))
 	}
-	if st, err := fenced.Client.Status(ctx); err == nil && st.Node(story.Node) != nil {
+	if st, err := api.GetStatus.Call(ctx, fenced.Client); err == nil && st.Node(story.Node) != nil {
 		story.Standby = st.Node(story.Node).Standby
 	}
 	story.Lines = history.Narrate(story.Node, append(events, moves...))

@@ -199,7 +199,8 @@ func refuseByPage(name string, page *statuspage.Page) error {
 // awaited returns the other nodes that must be known to be off. With quorum, these are the nodes that fenced has yet
 // to fence. Without quorum they are all missing nodes, because one that left cleanly may have started again since.
 func (j job) awaited(ctx context.Context, engine cluster.Status) (names []string) {
-	domain, _ := j.daemons().FenceDomain(ctx) // If fenced does not answer, no missing node is accounted for.
+	// If fenced does not answer, no missing node is accounted for.
+	domain, _ := api.GetFenceDomain.Call(ctx, j.daemons())
 	for _, n := range j.conf.Nodes {
 		id := cluster.NodeID(n.ID)
 		accountedFor := engine.Quorate && domain.Established && !slices.Contains(domain.Victims, id)
@@ -346,7 +347,7 @@ func (j job) claimQuorum(ctx context.Context, before cluster.Status) (lowered bo
 // That evidence holds only for the membership ring in which it was gathered. fenced needs no report about a node that
 // was found off, because it sees that itself. The result says what this node is still waiting for, or is "".
 func (j job) reportOff(ctx context.Context, ring uint64, off map[string]evidence) (what string, err error) {
-	domain, _ := j.daemons().FenceDomain(ctx) // If fenced is down, whyNotReady reports that below.
+	domain, _ := api.GetFenceDomain.Call(ctx, j.daemons()) // If fenced is down, whyNotReady reports that below.
 	engine, _ := membership(ctx, j.Env)
 	for name, how := range off {
 		// A node that has been a member since then may have started services.
@@ -356,9 +357,9 @@ func (j job) reportOff(ctx context.Context, ring uint64, off map[string]evidence
 		what = "fenced waits for " + name
 		switch how { // If a call fails, the node stays a victim, and the caller's next poll repeats the call.
 		case fencedByUs:
-			_ = j.daemons().ReportFenced(ctx, api.ExternalFence{Node: j.idOf(name), Ring: ring})
+			_ = api.ReportFenced.Call(ctx, j.daemons(), api.ExternalFence{Node: j.idOf(name), Ring: ring})
 		case confirmedByAdmin:
-			_ = j.daemons().AckFenced(ctx, name)
+			_ = api.AckFenced.Call(ctx, j.daemons(), api.Ack{Name: name})
 		}
 	}
 	if what != "" {

@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/applets/haobox/cluster/backup"
 	"github.com/haobox/haobox/applets/haobox/nodeapi/longop"
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/util/passphrase"
@@ -199,7 +200,7 @@ func (j job) checkStoppable(ctx context.Context) (running []string, err error) {
 	}
 	// A cluster whose fenced is broken must still be able to stop, so an error skips this check. In maintenance
 	// mode nobody is fenced, and ServicesToStop refuses with better advice.
-	domain, err := j.daemons().FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, j.daemons())
 	fencingDue := err == nil && st.Quorate && len(domain.Victims) > 0
 	if fencingDue && st.MaintenanceUntil.IsZero() {
 		return nil, notFenced(st.NodeName(domain.Victims[0]))

@@ -191,7 +191,7 @@ func (j job) status(ctx context.Context) (*api.Status, error) {
 		return st, nil
 	}
 	// At its start, rgmanager waits until the nodes that have never come are fenced.
-	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced there are none.
+	domain, _ := api.GetFenceDomain.Call(ctx, j.daemons()) // Without fenced there are none.
 	for _, n := range domain.Nodes {
 		if n.Victim {
 			return nil, notFenced(n.Name)

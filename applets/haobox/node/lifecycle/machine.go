@@ -96,7 +96,8 @@ type Presence struct {
 // Launch has systemd start the cluster, now and at each boot. It does not wait for the other nodes.
 func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
 	fenced := api.NewClient(h.Node.Env.FS)
-	domain, askErr := fenced.FenceDomain(ctx) // It is asked before the start, to learn whether it was running.
+	// It is asked before the start, to learn whether it was running.
+	domain, askErr := api.GetFenceDomain.Call(ctx, fenced)
 	err := setup.Machine{Node: h.Node.Node}.Launch(ctx)
 	if errors.As(err, new(*stayout.Reason)) { // The node refuses to join, and the error has its own remedy.
 		return none, err
@@ -106,7 +107,7 @@ func (h Handlers) Launch(ctx context.Context, none rpc.None) (rpc.None, error) {
 	}
 	// A fenced that starts joins the fence domain by itself. One that was running may have been told to leave it.
 	if askErr == nil && !domain.Joined {
-		_ = fenced.JoinFenceDomain(ctx) // If it fails, the leader's wait for this node reports that.
+		_ = api.JoinFenceDomain.Call(ctx, fenced) // If it fails, the leader's wait for this node reports that.
 	}
 	return none, nil
 }
@@ -219,7 +220,7 @@ func wipe(ctx context.Context, env platform.Env, clusterGoesOn bool) (left []str
 // othersRunServices reports whether this node sees another one whose rgmanager works. When a whole cluster is
 // destroyed, all daemons have stopped before the first node is wiped.
 func othersRunServices(ctx context.Context, env platform.Env) bool {
-	st, err := api.NewClient(env.FS).Status(ctx)
+	st, err := api.GetStatus.Call(ctx, api.NewClient(env.FS))
 	return err == nil && slices.ContainsFunc(st.Nodes, func(n api.Node) bool { return n.RGManager && !n.Local })
 }
 

@@ -406,7 +406,7 @@ func (j job) examine(ctx context.Context, name string) (d departure, err error) 
 			d.absent = append(d.absent, n.Name)
 		}
 	}
-	domain, err := j.daemons().FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, j.daemons())
 	if err != nil {
 		return d, fmt.Errorf("ask fenced: %w", err)
 	}

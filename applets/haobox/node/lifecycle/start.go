@@ -330,7 +330,7 @@ func (j job) unlockServices(ctx context.Context) error {
 	}
 	defer release()
 	rpc.Progress(ctx, "Unlocking the services.")
-	_, err = j.daemons().Lock(ctx, api.Lock{Lock: new(false)})
+	_, err = api.LockServices.Call(ctx, j.daemons(), api.Lock{Lock: new(false)})
 	return err
 }
 

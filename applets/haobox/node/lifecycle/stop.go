@@ -256,7 +256,7 @@ func (j job) stopOutsider(ctx context.Context) (r Result, err error) {
 func (j job) stopAbsent(
 	ctx context.Context, engine cluster.Status, node *config.Node,
 ) (r Result, err error) {
-	domain, err := j.daemons().FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, j.daemons())
 	switch {
 	case err != nil || !engine.Quorate:
 		return r, fmt.Errorf("%s cannot be reached, and may still be running: run this on %[1]s", node.Name)
@@ -310,7 +310,7 @@ func (h Handlers) CheckStop(ctx context.Context) error {
 
 // mayRunServices reports whether the cluster is past its start, in which it waits for quorum and missing nodes.
 func (j job) mayRunServices(ctx context.Context, engine cluster.Status) bool {
-	domain, _ := j.daemons().FenceDomain(ctx) // Without fenced, no victim is known.
+	domain, _ := api.GetFenceDomain.Call(ctx, j.daemons()) // Without fenced, no victim is known.
 	return engine.Quorate && len(domain.Victims) == 0 && !j.conf.RM.Disabled
 }
 
@@ -510,7 +510,7 @@ func (j job) lockAndStopServices(ctx context.Context) error {
 	if !working {
 		return nil //nolint:nilerr // confirmStop has seen that the cluster starts no service.
 	}
-	_, err = j.daemons().Lock(ctx, api.Lock{Lock: new(true)})
+	_, err = api.LockServices.Call(ctx, j.daemons(), api.Lock{Lock: new(true)})
 	if err != nil {
 		return fmt.Errorf("lock the services: %w", err)
 	}
@@ -531,7 +531,8 @@ func (j job) requestForEach(ctx context.Context, st *api.Status, action string) 
 			}
 			turns <- struct{}{}
 			all.Go(func() {
-				_, _ = client.Request(ctx, api.Request{Service: s.Name, Action: action}) // The caller checks.
+				// The caller checks.
+				_, _ = api.RequestService.Call(ctx, client, api.Request{Service: s.Name, Action: action})
 				<-turns
 			})
 		}

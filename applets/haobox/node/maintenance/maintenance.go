@@ -35,7 +35,7 @@ func FindNode(ctx context.Context, env platform.Env, name string) (*api.Node, er
 }
 
 func askStatus(ctx context.Context, env platform.Env) (*api.Status, error) {
-	st, err := api.NewClient(env.FS).Status(ctx)
+	st, err := api.GetStatus.Call(ctx, api.NewClient(env.FS))
 	if err != nil {
 		return nil, fmt.Errorf("ask rgmanager: %w", err)
 	}

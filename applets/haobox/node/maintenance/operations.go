@@ -156,7 +156,7 @@ func (h Handlers) Idle(ctx context.Context, in IdleRequest) (out clusterops.Conf
 	if err != nil {
 		return out, err
 	}
-	a, err := h.daemons().AssumeIdle(ctx, api.Idle{Node: n.ID, By: clusterops.Requester(ctx)})
+	a, err := api.AssumeIdle.Call(ctx, h.daemons(), api.Idle{Node: n.ID, By: clusterops.Requester(ctx)})
 	if err != nil {
 		return out, fmt.Errorf("tell rgmanager: %w", err)
 	}
@@ -218,8 +218,8 @@ func (h Handlers) TurnOff(ctx context.Context, _ rpc.None) (Mode, error) {
 
 // Unlock has rgmanager start services again.
 func (h Handlers) Unlock(ctx context.Context, _ rpc.None) (rpc.None, error) {
-	locked, err := h.daemons().Lock(ctx, api.Lock{Lock: new(false)})
-	if err == nil && locked {
+	answer, err := api.LockServices.Call(ctx, h.daemons(), api.Lock{Lock: new(false)})
+	if err == nil && answer.Locked {
 		err = errors.New("the services are still locked")
 	}
 	return rpc.None{}, err

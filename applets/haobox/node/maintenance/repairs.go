@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/access"
@@ -84,7 +85,7 @@ func (h Handlers) JoinFenceDomain(ctx context.Context, in Repair) (none rpc.None
 	if err := h.systemctl(ctx, in.Node, "start", "haobox-fenced.service"); err != nil {
 		return none, err
 	}
-	return none, h.daemons().WithLimit(JoinFenceDomain.Limit).JoinFenceDomain(ctx)
+	return none, api.JoinFenceDomain.Call(ctx, h.daemons().WithLimit(JoinFenceDomain.Limit))
 }
 
 // RestartDaemons starts the unit that restarts the daemons. It does not wait, because that also restarts this process.

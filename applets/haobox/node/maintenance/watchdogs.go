@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -18,7 +19,7 @@ const exemptLimit, exemptPause = 15 * time.Second, 200 * time.Millisecond
 func (h Handlers) awaitWatchdogs(ctx context.Context) {
 	var late []int
 	for range platform.Poll(ctx, h.Node.Env.Clock, exemptPause, exemptLimit) {
-		disk, err := h.daemons().DiskStatus(ctx)
+		disk, err := api.GetDiskStatus.Call(ctx, h.daemons())
 		if err != nil || len(disk.NotExempt) == 0 { // Without qdiskd, no watchdog is armed.
 			return
 		}

@@ -77,7 +77,7 @@ func WriteDLMConf(_ context.Context, env platform.Env, conf *config.Config) erro
 // has heard from may still be writing. Only a stop of the unit limits the wait.
 func WaitForDomain(ctx context.Context, env platform.Env, _ *config.Config) error {
 	for announced := false; ; announced = true {
-		domain, err := api.NewClient(env.FS).FenceDomain(ctx)
+		domain, err := api.GetFenceDomain.Call(ctx, api.NewClient(env.FS))
 		if err != nil {
 			return err
 		}

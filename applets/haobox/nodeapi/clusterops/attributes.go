@@ -79,11 +79,11 @@ var errClusterWide = rpc.Errorf(rpc.Invalid, "--cluster-wide cannot be combined 
 
 // ListAttributes asks rgmanager.
 func (h Handlers) ListAttributes(ctx context.Context, _ rpc.None) (AttributeList, error) {
-	all, err := h.Node.daemons().Attributes(ctx)
+	all, err := api.GetAttributes.Call(ctx, h.Node.daemons())
 	if err != nil {
 		return AttributeList{}, err
 	}
-	waiting, err := h.Node.daemons().Dampenings(ctx)
+	waiting, err := api.GetDampenings.Call(ctx, h.Node.daemons())
 	// The copy is never nil, so that an empty list is [] in JSON.
 	return AttributeList{Attributes: append([]api.Attribute{}, all...), Dampenings: waiting}, err
 }
@@ -118,7 +118,7 @@ func (l Local) namedAttribute(ctx context.Context, in AttributeName) (api.Attrib
 // attributesLike returns the attributes with the name and node of a, and then those of the whole cluster. Each list
 // keeps rgmanager's order, so its first value is the one that counts.
 func (l Local) attributesLike(ctx context.Context, a api.Attribute) (own, shared []api.Attribute, err error) {
-	all, err := l.daemons().Attributes(ctx)
+	all, err := api.GetAttributes.Call(ctx, l.daemons())
 	for _, x := range all {
 		switch {
 		case x.Name == a.Name && x.Node == a.Node:
@@ -201,7 +201,7 @@ func (h Handlers) DeleteAttribute(ctx context.Context, in AttributeName) (out At
 
 func (l Local) changeAttribute(ctx context.Context, s api.SetAttribute) error {
 	s.AwaitSaved = true
-	answer, err := l.daemons().SetAttribute(ctx, s)
+	answer, err := api.ChangeAttribute.Call(ctx, l.daemons(), s)
 	switch {
 	case err != nil:
 		return err

@@ -34,7 +34,9 @@ type Local struct {
 func (l Local) daemons() api.Client { return api.NewClient(l.Env.FS) }
 
 // Status returns the nodes and services as rgmanager knows them.
-func (l Local) Status(ctx context.Context) (*api.Status, error) { return l.daemons().Status(ctx) }
+func (l Local) Status(ctx context.Context) (*api.Status, error) {
+	return api.GetStatus.Call(ctx, l.daemons())
+}
 
 // Request has rgmanager act on a service, and waits for its answer. A start succeeds only if the service then also
 // passes its health check, where that can be known.
@@ -43,7 +45,7 @@ func (l Local) Request(ctx context.Context, r api.Request) (api.Answer, error) {
 	if err != nil {
 		return api.Answer{}, err
 	}
-	return l.daemons().WithLimit(rpc.WaitLimit).Request(ctx, r.Verified(st))
+	return api.RequestService.Call(ctx, l.daemons().WithLimit(rpc.WaitLimit), r.Verified(st))
 }
 
 // Config returns the cluster.conf that is in force. The caller may edit it.
@@ -205,7 +207,7 @@ func (l Local) History(ctx context.Context) ([]api.Revision, error) {
 	all, err := revision.List(l.Env.FS, config.NameOf(doc))
 	// The other nodes have told fenced who made the changes that this node has missed. If fenced does not answer, the
 	// history only lacks those authors.
-	events, _ := l.daemons().Events(ctx, api.Fenced, api.EventQuery{Kind: api.EventConfigured})
+	events, _ := api.GetEvents(api.Fenced).Call(ctx, l.daemons(), api.EventQuery{Kind: api.EventConfigured})
 	for _, e := range events {
 		i := slices.IndexFunc(all, func(r api.Revision) bool { return r.Version == e.Version && r.Command == "" })
 		if i >= 0 && e.Detail != "" {

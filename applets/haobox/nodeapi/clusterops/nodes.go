@@ -147,7 +147,7 @@ type NodeRow struct {
 }
 
 func askProofs(ctx context.Context, env platform.Env) ([]api.ProofStatus, error) {
-	proofs, err := api.NewClient(env.FS).Proofs(ctx)
+	proofs, err := api.GetProofs.Call(ctx, api.NewClient(env.FS))
 	if err != nil {
 		return nil, fmt.Errorf("ask fenced for the results of its checks: %w", err)
 	}
@@ -161,7 +161,7 @@ func (l Local) ConfirmOff(ctx context.Context, node string) error {
 	if err := status.RefuseDiskMaster(ctx, l.Env, node); err != nil {
 		return err
 	}
-	err := l.daemons().AckFenced(ctx, node)
+	err := api.AckFenced.Call(ctx, l.daemons(), api.Ack{Name: node})
 	if err != nil {
 		return fmt.Errorf("tell fenced: %w", err)
 	}
@@ -169,7 +169,7 @@ func (l Local) ConfirmOff(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, confirmLimit)
 	defer cancel()
 	for range platform.Poll(ctx, l.Env.Clock, confirmPause, platform.NoLimit) {
-		domain, err := l.daemons().FenceDomain(ctx)
+		domain, err := api.GetFenceDomain.Call(ctx, l.daemons())
 		waits := func(n api.DomainNode) bool { return n.Name == node && n.Victim }
 		if err == nil && !slices.ContainsFunc(domain.Nodes, waits) {
 			return nil

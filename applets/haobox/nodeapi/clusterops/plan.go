@@ -43,7 +43,7 @@ func (h Handlers) GetPlan(ctx context.Context, in api.PlanRequest) (api.Plan, er
 
 // decisions asks rgmanager what it would do after an event.
 func (h Handlers) decisions(ctx context.Context, event string) (api.Plan, error) {
-	plan, err := h.Node.daemons().Plan(ctx, event)
+	plan, err := api.GetPlan.Call(ctx, h.Node.daemons(), api.PlanRequest{Event: event})
 	if err != nil {
 		return plan, fmt.Errorf("ask rgmanager: %w", err)
 	}

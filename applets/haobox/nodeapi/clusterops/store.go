@@ -37,7 +37,7 @@ func (h Handlers) StoreConfig(ctx context.Context, in StoreRequest) (none rpc.No
 		return none, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	// This question only finds out whether fenced is running. Any result but "not running" counts as running.
-	if _, err := api.NewClient(h.Node.Env.FS).FenceDomain(ctx); !api.IsNotRunning(err) {
+	if _, err := api.GetFenceDomain.Call(ctx, api.NewClient(h.Node.Env.FS)); !api.IsNotRunning(err) {
 		return none, errors.New("the cluster is not stopped on this node; apply the change when the node is a member")
 	}
 	release, err := configapply.Lock(ctx, h.Node.Env, config.Path)

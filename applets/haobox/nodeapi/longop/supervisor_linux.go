@@ -139,7 +139,7 @@ func unfenced(ctx context.Context, here nodeView, node string) bool {
 	if here.member(node) {
 		return false
 	}
-	domain, err := api.NewClient(here.env.FS).FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, api.NewClient(here.env.FS))
 	if err != nil {
 		return !api.IsNotRunning(err)
 	}

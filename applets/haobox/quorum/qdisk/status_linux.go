@@ -87,7 +87,7 @@ func (h Handlers) GetNode(ctx context.Context, _ rpc.None) (Node, error) {
 	if err != nil {
 		return Node{}, err
 	}
-	disk, err := api.NewClient(h.Node.Env.FS).DiskStatus(ctx)
+	disk, err := api.GetDiskStatus.Call(ctx, api.NewClient(h.Node.Env.FS))
 	if err != nil {
 		return Node{}, err
 	}

@@ -41,7 +41,7 @@ func endLostPause(ctx context.Context, node clusterops.Local, leader string) {
 		return
 	}
 	daemons := api.NewClient(node.Env.FS)
-	domain, err := daemons.FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, daemons)
 	if err != nil {
 		return
 	}

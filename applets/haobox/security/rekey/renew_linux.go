@@ -32,7 +32,7 @@ func (h Handlers) Renew(ctx context.Context, _ rpc.None) (none rpc.None, err err
 	if conf == nil {
 		return none, err
 	}
-	domain, err := api.NewClient(env.FS).FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, api.NewClient(env.FS))
 	if err != nil || !domain.MaintenanceUntil.IsZero() {
 		return none, err
 	}

@@ -121,7 +121,7 @@ func (h *Handover) allNodes() (names []string) {
 // checkFenced fails while a lost node may still be writing. fenced may not have noticed yet that those in absent are
 // gone.
 func (h *Handover) checkFenced(ctx context.Context, absent ...cluster.NodeID) error {
-	domain, err := api.NewClient(h.peers.Env.FS).FenceDomain(ctx)
+	domain, err := api.GetFenceDomain.Call(ctx, api.NewClient(h.peers.Env.FS))
 	if err != nil {
 		return err
 	}
@@ -209,7 +209,8 @@ func (h *Handover) markFirstNodes(ctx context.Context, on bool) {
 		}
 		a := api.Attribute{Node: s.node, Name: api.FirstStartAttribute(s.id), Value: "1", Lifetime: api.UntilReboot}
 		// After a failure, the service merely starts on another node.
-		_, _ = api.NewClient(h.peers.Env.FS).SetAttribute(ctx, api.SetAttribute{Attribute: a, Delete: !on})
+		_, _ = api.ChangeAttribute.Call(ctx, api.NewClient(h.peers.Env.FS),
+			api.SetAttribute{Attribute: a, Delete: !on})
 	}
 }
 

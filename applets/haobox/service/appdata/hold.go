@@ -105,7 +105,7 @@ func (n Node) whileHeld(ctx context.Context, h *Hold, do func(context.Context) e
 	}
 	defer release()
 	check := func() error {
-		st, err := api.NewClient(n.Env.FS).Status(ctx)
+		st, err := api.GetStatus.Call(ctx, api.NewClient(n.Env.FS))
 		if err != nil {
 			return err
 		}
@@ -138,7 +138,7 @@ func (n Node) whileHeld(ctx context.Context, h *Hold, do func(context.Context) e
 
 // request sends rgmanager a request about a service, and fails unless it is carried out.
 func request(ctx context.Context, env platform.Env, id, action string) error {
-	a, err := api.NewClient(env.FS).Request(ctx, api.Request{Service: id, Action: action})
+	a, err := api.RequestService.Call(ctx, api.NewClient(env.FS), api.Request{Service: id, Action: action})
 	if err == nil && a.Code != api.ResultOK {
 		err = errors.New(cmp.Or(a.Reason, a.Text))
 	}

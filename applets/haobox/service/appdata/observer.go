@@ -102,7 +102,7 @@ func (o Observer) Await(
 	told := false
 	for waited := range platform.Poll(ctx, o.peers.Env.Clock, footprintPause, o.grace) {
 		seen, err = o.Look(ctx, s.OwnerName)
-		if st, err := api.NewClient(o.peers.Env.FS).Status(ctx); err == nil {
+		if st, err := api.GetStatus.Call(ctx, api.NewClient(o.peers.Env.FS)); err == nil {
 			if err := verify.StillRuns(s, st.Service(o.id)); err != nil {
 				return seen, err
 			}
@@ -153,7 +153,7 @@ func (h *Handover) Prove(ctx context.Context, progress func(string)) (down, reas
 		if !s.isNew || !s.before.Running {
 			continue
 		}
-		st, err := api.NewClient(h.peers.Env.FS).Status(ctx)
+		st, err := api.GetStatus.Call(ctx, api.NewClient(h.peers.Env.FS))
 		if err != nil {
 			return "", "" // Unknown is not failed, and the services have just been seen to run.
 		}

@@ -36,7 +36,7 @@ func awaitFencing(ctx context.Context, c *agents.Call) error {
 		return nil
 	}
 	for range platform.Poll(ctx, c.Env.Clock, domainEvery, domainLimit) {
-		domain, err := api.NewClient(c.Env.FS).FenceDomain(ctx)
+		domain, err := api.GetFenceDomain.Call(ctx, api.NewClient(c.Env.FS))
 		switch {
 		case err != nil:
 			return agents.Fail(agents.Generic, "%s: cannot start DLM because fenced does not answer: %w",

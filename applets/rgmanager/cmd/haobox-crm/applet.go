@@ -118,7 +118,8 @@ func (t command) refuse(ctx context.Context, format string, args ...any) error {
 func (t command) log(ctx context.Context, text string) {
 	if resource := t.env.Getenv("OCF_RESOURCE_INSTANCE"); resource != "" {
 		line := api.LogLine{Severity: platform.Severity(platform.LevelWarning), Text: "[ocf:" + resource + "] " + text}
-		_ = t.rgmanager.WithLimit(logLimit).Log(ctx, api.RGManager, line) // Standard error has it in any case.
+		// Standard error has it in any case.
+		_ = api.WriteLog(api.RGManager).Call(ctx, t.rgmanager.WithLimit(logLimit), line)
 	}
 }
 
@@ -132,7 +133,7 @@ func (t command) printf(format string, args ...any) error {
 
 // status returns the cluster without its quorum disk, which is no node for Pacemaker.
 func (t command) status(ctx context.Context) (*api.Status, error) {
-	s, err := t.rgmanager.Status(ctx)
+	s, err := api.GetStatus.Call(ctx, t.rgmanager)
 	if err != nil {
 		return nil, t.unreachable(err)
 	}

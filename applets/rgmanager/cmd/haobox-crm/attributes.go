@@ -204,7 +204,7 @@ func (t command) setDelay(c *cli.Context, name string) error {
 
 // dampening returns the delay and the pending changes of an attribute, or the zero value if it has no delay.
 func (t command) dampening(ctx context.Context, name string) (api.Dampening, error) {
-	all, err := t.rgmanager.Dampenings(ctx)
+	all, err := api.GetDampenings.Call(ctx, t.rgmanager)
 	if err != nil {
 		return api.Dampening{}, t.unreachable(err)
 	}
@@ -215,7 +215,7 @@ func (t command) dampening(ctx context.Context, name string) (api.Dampening, err
 }
 
 func (t command) dampen(ctx context.Context, d api.Dampen) error {
-	answer, err := t.rgmanager.Dampen(ctx, d)
+	answer, err := api.SetDampening.Call(ctx, t.rgmanager, d)
 	return t.changed("the delay of "+cmp.Or(d.Name, "the attributes"), answer, err)
 }
 
@@ -270,7 +270,7 @@ func (t command) named(ctx context.Context, name string) (all []api.Attribute, e
 // attributes returns all attributes that are in effect. In front of them are standby and maintenance-mode, which
 // rgmanager does not store as attributes, and which are derived from s.
 func (t command) attributes(ctx context.Context, s *api.Status) ([]api.Attribute, error) {
-	all, err := t.rgmanager.Attributes(ctx)
+	all, err := api.GetAttributes.Call(ctx, t.rgmanager)
 	if err != nil {
 		return nil, t.unreachable(err)
 	}
@@ -313,7 +313,7 @@ func (t command) write(ctx context.Context, s api.SetAttribute) error {
 	case s.Value == "value++" || strings.HasPrefix(s.Value, "value+="):
 		return t.refuse(ctx, "it cannot add to the attribute %s", s.Name)
 	}
-	answer, err := t.rgmanager.SetAttribute(ctx, s)
+	answer, err := api.ChangeAttribute.Call(ctx, t.rgmanager, s)
 	return t.changed("the attribute "+s.Name, answer, err)
 }
 

@@ -172,7 +172,7 @@ func TestCorosync(t *testing.T) {
 		l.eventually("fenced takes the word", func() error {
 			env := platformtest.NewEnv(l.t)
 			env.FS = host.NewFS(n2.root)
-			return api.NewClient(env.FS).AckFenced(t.Context(), n1.name)
+			return api.AckFenced.Call(t.Context(), api.NewClient(env.FS), api.Ack{Name: n1.name})
 		})
 	}
 	home := func() {

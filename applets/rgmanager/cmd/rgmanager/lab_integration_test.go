@@ -275,7 +275,7 @@ func (m *labNode) client() api.Client {
 }
 
 func (m *labNode) status() (st api.Status, err error) {
-	answer, err := m.client().Status(m.l.t.Context())
+	answer, err := api.GetStatus.Call(m.l.t.Context(), m.client())
 	if err != nil {
 		return st, err
 	}
@@ -285,7 +285,8 @@ func (m *labNode) status() (st api.Status, err error) {
 // ask makes a request and returns its code.
 func (m *labNode) ask(action, service string, target cluster.NodeID) api.Answer {
 	m.l.t.Helper()
-	a, err := m.client().Request(m.l.t.Context(), api.Request{Service: service, Action: action, Target: target})
+	a, err := api.RequestService.Call(m.l.t.Context(), m.client(),
+		api.Request{Service: service, Action: action, Target: target})
 	if err != nil {
 		m.l.t.Fatalf("%s: %s %s: %v", m.name, action, service, err)
 	}

@@ -191,11 +191,11 @@ func TestLife(t *testing.T) {
 		t.Errorf("metrics:\n%s", page)
 	}
 
-	plan, err := m.client().Plan(t.Context(), "disable web")
+	plan, err := api.GetPlan.Call(t.Context(), m.client(), api.PlanRequest{Event: "disable web"})
 	if err != nil || len(plan.After) != 1 || plan.After[0].State != api.ServiceDisabled {
 		t.Errorf("plan: %+v, %v", plan, err)
 	}
-	why, err := m.client().Why(t.Context(), "web")
+	why, err := api.GetWhy.Call(t.Context(), m.client(), "web")
 	if err != nil || why.Service.Owner != 1 {
 		t.Errorf("why: %+v, %v", why, err)
 	}

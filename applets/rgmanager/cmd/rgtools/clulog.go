@@ -93,7 +93,7 @@ func writeClulog(ctx context.Context, env platform.Env, level slog.Level, text s
 		}
 		return sending{conn, &sent}, nil
 	}
-	err := c.Log(ctx, api.RGManager, api.LogLine{Severity: platform.Severity(level), Text: text})
+	err := api.WriteLog(api.RGManager).Call(ctx, c, api.LogLine{Severity: platform.Severity(level), Text: text})
 	willBeRead := sent && errors.Is(err, context.DeadlineExceeded)
 	if err != nil && !willBeRead {
 		l := daemon.NewLog(env, daemon.Config{Name: clulogRgmanager})

@@ -245,7 +245,7 @@ func (t *clustatCmd) problems(st *api.Status) string {
 
 // status asks rgmanager. If rgmanager does not answer, it asks the cluster engine, which knows only the members.
 func (t *clustatCmd) status() (*api.Status, error) {
-	st, err := api.NewClient(t.env.FS).WithLimit(t.limit).Status(t.ctx)
+	st, err := api.GetStatus.Call(t.ctx, api.NewClient(t.env.FS).WithLimit(t.limit))
 	if err == nil {
 		// The original took these flags of the nodes from its query for the services. So it showed none if there were
 		// no services, or with -m, which skipped that query. This output does the same.

@@ -157,13 +157,13 @@ func (t *clusvcadmCmd) client(limit time.Duration) api.Client {
 
 // locking locks or unlocks the services, or with a nil lock only asks. fault is the line for a failure.
 func (t *clusvcadmCmd) locking(lock *bool, fault string) error {
-	locked, err := t.client(statusLimit).Lock(t.ctx, api.Lock{Lock: lock})
+	answer, err := api.LockServices.Call(t.ctx, t.client(statusLimit), api.Lock{Lock: lock})
 	if err != nil {
 		fmt.Fprintln(t.out, fault)
 		return t.failWithCause(err)
 	}
 	text := "Resource groups unlocked"
-	if locked {
+	if answer.Locked {
 		text = "Resource groups locked"
 	}
 	fmt.Fprintln(t.out, text)
@@ -186,7 +186,7 @@ func (t *clusvcadmCmd) request() error {
 		return exit.With(clusvcadmExitError)
 	}
 	r := clusterops.ServiceRequest{Action: t.verb.action, Service: t.service, Node: t.member}
-	st, err := t.client(statusLimit).Status(t.ctx)
+	st, err := api.GetStatus.Call(t.ctx, t.client(statusLimit))
 	if err != nil {
 		r.Service = new(api.Status).FullName(r.Service) // An empty status adds the default type to the name.
 		fmt.Fprintln(t.out, attempt(r)+"Could not connect to resource group manager")
@@ -210,7 +210,7 @@ func (t *clusvcadmCmd) request() error {
 	// As in the original, the node is only a preference, and a disabled service starts even if its stop has failed.
 	in.Lenient = true
 	stop := t.explainWait(in.Service)
-	a, err := t.client(requestLimit).Request(t.ctx, in)
+	a, err := api.RequestService.Call(t.ctx, t.client(requestLimit), in)
 	stop()
 	if err != nil {
 		answered := errors.As(err, new(*unixhttp.Error))
@@ -269,7 +269,8 @@ func waitOf(page *statuspage.Page, service string) string {
 // warnOfOthers names the other services that a request interrupts. The original asks no question.
 func (t *clusvcadmCmd) warnOfOthers(in api.Request, node string) {
 	event := api.PlanLenient + in.Action + " " + in.Service + " " + node
-	plan, _ := t.client(statusLimit).Plan(t.ctx, event) // After an error there is no warning.
+	// After an error there is no warning.
+	plan, _ := api.GetPlan.Call(t.ctx, t.client(statusLimit), api.PlanRequest{Event: event})
 	if warning := api.WarningOf(plan, nil); warning != "" {
 		fmt.Fprintln(t.env.Stderr, "clusvcadm: warning:", warning)
 	}

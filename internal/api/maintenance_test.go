@@ -4,15 +4,8 @@ import (
 	"bufio"
 	"context"
 	"fmt"
-	"maps"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
-	"reflect"
-	"regexp"
-	"slices"
-	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -20,88 +13,9 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// routeFolders says which daemons serve the routes that a folder registers.
-var routeFolders = map[string][]api.Daemon{
-	"internal/daemon":                 {api.RGManager, api.Fenced, api.Qdiskd, api.Agents},
-	"applets/rgmanager/rgmanagerhost": {api.RGManager},
-	"applets/fenced/fencedhost":       {api.Fenced},
-	"applets/qdiskd/qdiskdhost":       {api.Qdiskd},
-}
-
-// anyDaemon is the argument of the methods that take a Daemon.
-const anyDaemon api.Daemon = "any"
-
-// TestClient_Routes checks that each route of each daemon has a method, and each method a route.
-func TestClient_Routes(t *testing.T) {
-	t.Parallel()
-	called := calledRoutes(t)
-	unserved := maps.Clone(called)
-	for folder, daemons := range routeFolders {
-		for _, pattern := range registeredRoutes(t, folder) {
-			found := false
-			for _, d := range append(daemons, anyDaemon) {
-				found = found || called[route{d, pattern}] != ""
-				delete(unserved, route{d, pattern})
-			}
-			if !found {
-				t.Errorf("the route %s of %s has no method", pattern, folder)
-			}
-		}
-	}
-	for r, method := range unserved {
-		t.Errorf("%s calls %s of %s, which has no such route", method, r.pattern, r.daemon)
-	}
-}
-
 type route struct {
 	daemon  api.Daemon
 	pattern string
-}
-
-// registeredRoutes returns the patterns that the source of a folder gives to HandleFunc.
-func registeredRoutes(t *testing.T, folder string) (patterns []string) {
-	t.Helper()
-	call := regexp.MustCompile(`(?m)^\s*[\w.]+\.HandleFunc\(\s*"([A-Z]+ /v\d/[^"]+)"`)
-	files, _ := filepath.Glob("../../" + folder + "/*.go") // the pattern is well-formed
-	for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
-		text, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		for _, match := range call.FindAllStringSubmatch(string(text), -1) {
-			patterns = append(patterns, match[1])
-		}
-	}
-	return patterns
-}
-
-// calledRoutes calls each method with zero values, and returns the names of the methods by their routes.
-func calledRoutes(t *testing.T) map[route]string {
-	called := map[route]string{}
-	for method := range reflect.TypeFor[api.Client]().Methods() {
-		if slices.Contains([]string{"WithLimit", "Raw", "SetMaintenance"}, method.Name) {
-			continue
-		}
-		var routes []route
-		client := listening(func(r route) string {
-			routes = append(routes, r)
-			return ""
-		})
-		args := []reflect.Value{reflect.ValueOf(client), reflect.ValueOf(t.Context())}
-		for i := len(args); i < method.Type.NumIn(); i++ {
-			arg := reflect.Zero(method.Type.In(i))
-			if arg.Type() == reflect.TypeFor[api.Daemon]() {
-				arg = reflect.ValueOf(anyDaemon)
-			}
-			args = append(args, arg)
-		}
-		method.Func.Call(args)
-		if len(routes) != 1 {
-			t.Fatalf("%s calls %v, not one route", method.Name, routes)
-		}
-		called[routes[0]] = method.Name
-	}
-	return called
 }
 
 // listening returns a client whose requests go to answer. That returns the body of the response, or "" to hang up.
