@@ -16,6 +16,7 @@ import (
 	"io/fs"
 	"slices"
 
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -227,16 +228,18 @@ func Decode(text []byte) (r Record) {
 }
 
 // Load returns this node's record. It takes the newest generation of each entry from the two copies, and the value
-// from wherever it matches the checksum. It fails only if a copy cannot be read and the other one has nothing.
+// from wherever it matches the checksum. It fails if a copy cannot be read and the other one has nothing. It also
+// fails if a copy has a later format, because a repair from the other one could bring old values back.
 //
 // It needs no lock. A writer replaces RecordPath first and IndexPath second, and Load reads them in the opposite
 // order. So the values that it reads are never older than the index.
 func Load(files platform.FS) (r Record, err error) {
 	for _, file := range []string{IndexPath, RecordPath} {
-		text, unreadable := files.ReadFile(file)
-		if unreadable != nil && !errors.Is(unreadable, fs.ErrNotExist) {
-			err = unreadable
+		text, unreadable := statefile.File{Path: file}.Read(files)
+		if errors.Is(unreadable, statefile.ErrNewer) {
+			return Record{}, unreadable
 		}
+		err = cmp.Or(unreadable, err)
 		stored := Decode(text)
 		// If the two copies name different clusters, their generations cannot be compared, and RecordPath wins.
 		if stored.Cluster != "" && r.Foreign(stored.Cluster) {

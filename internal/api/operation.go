@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -152,7 +153,7 @@ type Operation struct {
 // damaged has none: the other members have copies.
 func ReadOperations(files platform.FS, cluster string) (all []Operation, err error) {
 	all, err = decodeOperations(files)
-	if errors.Is(err, errDamaged) {
+	if errors.Is(err, statefile.ErrDamaged) {
 		return nil, nil
 	}
 	return slices.DeleteFunc(all, func(o Operation) bool { return o.Cluster != cluster }), err
@@ -164,17 +165,16 @@ func CheckOperationsFile(files platform.FS) error {
 	return err
 }
 
-var errDamaged = errors.New("it is damaged")
+var operationsFile = statefile.JSON[[]Operation]{Path: OperationsFile, Mode: statefile.Private}
+
+// WriteOperations replaces OperationsFile.
+func WriteOperations(files platform.FS, all []Operation) error {
+	return operationsFile.Write(files, all)
+}
 
 // decodeOperations returns all that OperationsFile has. A missing file is not an error.
-func decodeOperations(files platform.FS) (all []Operation, err error) {
-	text, err := files.ReadFile(OperationsFile)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	if err == nil && json.Unmarshal(text, &all) != nil {
-		err = errDamaged
-	}
+func decodeOperations(files platform.FS) ([]Operation, error) {
+	all, err := operationsFile.Read(files)
 	if err != nil {
 		return nil, fmt.Errorf("read the record of operations: %w; repair or remove %s", err, OperationsFile)
 	}

@@ -11,9 +11,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net/http"
-	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -24,6 +22,7 @@ import (
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
@@ -32,6 +31,8 @@ const (
 	DrillFile  = "/var/lib/haobox/drills.json"
 	drillGroup = "haobox:drills"
 )
+
+var drillFile = statefile.JSON[drillResults]{Path: DrillFile, Mode: statefile.Public}
 
 // drillEntry is a result with its place among those of the same service and step.
 type drillEntry struct {
@@ -119,13 +120,11 @@ type drillKeeper struct {
 // KeepDrills serves the results of drills, and exchanges them with each node that joins.
 func (d *Daemon) KeepDrills(e cluster.Engine) {
 	k := &drillKeeper{d: d, conf: d.Conf(), latest: drillResults{Cluster: d.Conf().Name}}
-	text, err := d.Env.FS.ReadFile(DrillFile)
-	if err == nil {
-		_, err = k.mergeJSON(text)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	saved, err := drillFile.Read(d.Env.FS)
+	if err != nil {
 		d.Warnf("read %s: %v; only the other nodes know the results of drills", DrillFile, err)
 	}
+	k.merge(saved)
 	g, err := e.Join(drillGroup, k.step)
 	if err != nil {
 		d.Warnf("this node cannot receive the results of drills: %v", err)
@@ -139,15 +138,11 @@ func (d *Daemon) KeepDrills(e cluster.Engine) {
 	d.Handle(api.GetDrills.Handle(k.results), api.RecordDrill.Handle(k.record))
 }
 
-// mergeJSON merges results in their JSON form.
-func (k *drillKeeper) mergeJSON(text []byte) (changed bool, err error) {
-	var theirs drillResults
-	if err := json.Unmarshal(text, &theirs); err != nil {
-		return false, err
-	}
+// merge takes the newer results of this cluster, and reports whether there were any.
+func (k *drillKeeper) merge(theirs drillResults) bool {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return theirs.Cluster == k.latest.Cluster && k.latest.merge(theirs.Entries), nil
+	return theirs.Cluster == k.latest.Cluster && k.latest.merge(theirs.Entries)
 }
 
 // step handles an event of the group. It saves in the background, so that a slow disk does not hold up the next event.
@@ -158,7 +153,8 @@ func (k *drillKeeper) step(ev cluster.Event) {
 			_ = k.send() // It fails only if the cluster engine has failed.
 		}
 	case cluster.Message:
-		if changed, _ := k.mergeJSON(ev.Payload); changed { // Results that cannot be read change nothing.
+		var theirs drillResults // Results that cannot be read change nothing.
+		if json.Unmarshal(ev.Payload, &theirs) == nil && k.merge(theirs) {
 			go k.saveOrWarn()
 		}
 	}
@@ -182,13 +178,9 @@ func (k *drillKeeper) save() error {
 	k.saving.Lock()
 	defer k.saving.Unlock()
 	k.mu.Lock()
-	text, err := json.Marshal(k.latest)
+	latest := drillResults{Cluster: k.latest.Cluster, Entries: slices.Clone(k.latest.Entries)}
 	k.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	_ = k.d.Env.FS.MkdirAll(path.Dir(DrillFile), 0o755) // The write says what is wrong.
-	return k.d.Env.FS.WriteFile(DrillFile, text, 0o644)
+	return drillFile.Write(k.d.Env.FS, latest)
 }
 
 func (k *drillKeeper) saveOrWarn() {

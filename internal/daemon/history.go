@@ -4,17 +4,13 @@ package daemon
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
-	"path"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/internal/util/statefile"
 )
 
 // These times are our choice.
@@ -32,7 +28,7 @@ const (
 // loop of its own, which does not wait for the disk either. Safe for concurrent use.
 type History struct {
 	d    *Daemon
-	file string
+	file statefile.File
 	loop *Loop
 
 	// The other fields belong to the loop.
@@ -123,8 +119,8 @@ func (h *History) send(messages ...[]byte) {
 func (h *History) load() {
 	read := make(chan []byte, 1)
 	go func() {
-		text, err := history.ReadFile(h.d.Env.FS, h.file)
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		text, err := h.file.Read(h.d.Env.FS)
+		if err != nil {
 			h.d.Warnf("read the history: %v; the other nodes fill in what they have", err)
 		}
 		read <- text
@@ -132,7 +128,7 @@ func (h *History) load() {
 	take := func(text []byte) {
 		if damaged := h.log.Load(text); damaged > 0 {
 			h.d.Warnf("read %s: damaged lines were skipped (%d); the other nodes fill in what they have",
-				h.file, damaged)
+				h.file.Path, damaged)
 		}
 		h.loaded = true
 	}
@@ -142,7 +138,7 @@ func (h *History) load() {
 	case text := <-read:
 		take(text)
 	case <-late:
-		h.d.Warnf("read %s: no answer in %v; the history is incomplete until the disk answers", h.file,
+		h.d.Warnf("read %s: no answer in %v; the history is incomplete until the disk answers", h.file.Path,
 			phrase.Duration(historyLimit))
 		go func() {
 			text := <-read
@@ -172,9 +168,13 @@ func (h *History) write() {
 	if text == nil {
 		return
 	}
+	store := h.file.Append
+	if whole {
+		store = h.file.Write
+	}
 	h.writing = make(chan struct{})
 	go func() {
-		err := store(h.d.Env.FS, h.file, text, whole)
+		err := store(h.d.Env.FS, text)
 		h.loop.Post(func() { h.written(err, whole) })
 	}()
 }
@@ -196,20 +196,6 @@ func (h *History) written(err error, whole bool) {
 	}
 	h.failureLogged = failing
 	h.planWrite(pause)
-}
-
-// store replaces a file, or appends to it, so that the text outlives a power loss.
-func store(files platform.FS, name string, text []byte, whole bool) error {
-	if whole {
-		_ = files.MkdirAll(path.Dir(name), 0o755) // the write says what is wrong
-		return files.WriteFile(name, text, 0o600)
-	}
-	f, err := files.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	return errors.Join(err, f.Sync(), f.Close())
 }
 
 // flush waits for the write that is under way and for one more, within historyLimit.

@@ -29,14 +29,14 @@ type badDisk struct {
 var historyFile = history.File("fenced", "ZCLUSTER")
 
 func (b *badDisk) Open(name string) (platform.File, error) {
-	if name == historyFile {
+	if name == historyFile.Path {
 		<-b.works
 	}
 	return b.FS.Open(name)
 }
 
 func (b *badDisk) WriteFile(name string, data []byte, perm fs.FileMode) error {
-	if name == historyFile && b.writes.Add(1) == 1 {
+	if name == historyFile.Path && b.writes.Add(1) == 1 {
 		return syscall.ENOSPC
 	}
 	return b.FS.WriteFile(name, data, perm)
@@ -54,7 +54,7 @@ func TestHistory_BadDisk(t *testing.T) {
 	var before history.Log
 	before.Add(joined(1))
 	text, _ := before.Unsaved()
-	if err := store(env.FS, historyFile, text, true); err != nil {
+	if err := historyFile.Write(env.FS, text); err != nil {
 		t.Fatal(err)
 	}
 	disk := &badDisk{FS: env.FS, works: make(chan struct{})}
@@ -72,7 +72,7 @@ func TestHistory_BadDisk(t *testing.T) {
 	platformtest.Eventually(t, "both events are saved", func() error {
 		h.flush() // in place of the next try
 		var saved history.Log
-		text, _ := history.ReadFile(disk, historyFile)
+		text, _ := historyFile.Read(disk)
 		saved.Load(text)
 		if got := saved.Events(api.EventQuery{}); !reflect.DeepEqual(got, []api.Event{joined(1), joined(2)}) {
 			return fmt.Errorf("the file has %v", got)

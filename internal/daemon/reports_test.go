@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform/host"
 )
 
@@ -41,7 +42,8 @@ func TestWatchFile(t *testing.T) {
 	finds(0, "")
 	write(t, env, 2, "")
 	finds(0, statuspage.KindConfigNotInForce)
-	if err := store(env.FS, configapply.NextPath, []byte("staged"), true); err != nil {
+	next := statefile.File{Path: configapply.NextPath, Mode: statefile.Private}
+	if err := next.Write(env.FS, []byte("staged")); err != nil {
 		t.Fatal(err)
 	}
 	finds(0, statuspage.KindConfigActivating)

@@ -284,16 +284,16 @@ func (h *daemonHost) Do(a fencing.Action) {
 	case fencing.MaintenanceDecision:
 		h.saveDecision(a)
 	case fencing.Proofs:
-		h.saveJSON(&h.proofWrites, proofFile, 0o644, a, "the results of the fencing checks")
+		save(h, &h.proofWrites, proofFile, a, "the results of the fencing checks")
 		if h.certificates.all() != nil { // The proof may have met a new certificate.
 			h.certificates.request()
 		}
 	case fencing.Identities:
 		own := machineid.Read(h.d.Env.FS).Name()
 		saved := ondemand.SavedIdentities{Cluster: h.d.Conf().Name, Machine: own, Nodes: a}
-		h.saveJSON(&h.identityWrites, ondemand.IdentityFile, 0o644, saved, "which machines the nodes are")
+		save(h, &h.identityWrites, ondemand.IdentityFile, saved, "which machines the nodes are")
 	case fencing.Refusals:
-		h.saveJSON(&h.refusalWrites, refusalFile, 0o600, a, "which passwords were refused")
+		save(h, &h.refusalWrites, refusalFile, a, "which passwords were refused")
 	case fencing.OwedLogons:
 		h.saveLogons(a)
 	case fencing.NodeEvent:

@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/statefile"
 )
 
 // Too many wrong passwords in a row can lock the account at a fence device. So a login first asks the core for a
@@ -15,7 +16,9 @@ import (
 // fenced's decisions. Only the daemon's loop may use the core, through h.Step, and the map h.turns.
 
 // refusalFile keeps the passwords that fence devices have refused.
-const refusalFile = "/var/lib/haobox/fence_refusals.json"
+var refusalFile = statefile.JSON[fencing.Refusals]{
+	Path: "/var/lib/haobox/fence_refusals.json", Mode: statefile.Private,
+}
 
 // awaitTurn waits until the core allows a login or forbids sending its password, or until ctx ends. A caller that gets
 // the turn must call endTurn after the login.
@@ -56,10 +59,9 @@ func (h *daemonHost) endTurn(end fencing.LoginEnded) {
 
 // loadRefusals tells the core what an earlier daemon has saved.
 func (h *daemonHost) loadRefusals() {
-	var saved fencing.Refusals
-	err := h.loadJSON(refusalFile, &saved)
+	saved, err := refusalFile.Read(h.d.Env.FS)
 	if err != nil {
-		h.d.Warnf("read %s: %v; a refused password may be sent again", refusalFile, err)
+		h.d.Warnf("read %s: %v; a refused password may be sent again", refusalFile.Path, err)
 	} else if saved != nil {
 		h.Step(saved)
 	}

@@ -7,10 +7,11 @@ import (
 
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/statefile"
 )
 
 // logonFile has the nodes that this one has yet to switch on. The last node of a pair has nobody else to remember it.
-const logonFile = "/run/haobox/fenced.logons"
+var logonFile = statefile.JSON[savedLogons]{Path: "/run/haobox/fenced.logons", Mode: statefile.Public}
 
 // savedLogons is the content of logonFile.
 type savedLogons struct {
@@ -21,14 +22,14 @@ type savedLogons struct {
 
 func (h *daemonHost) saveLogons(owed fencing.OwedLogons) {
 	saved := savedLogons{Cluster: h.d.Conf().Name, Nodes: owed.Nodes, At: h.Now()}
-	h.saveJSON(&h.logonWrites, logonFile, 0o644, saved, "which nodes it has to switch on")
+	save(h, &h.logonWrites, logonFile, saved, "which nodes it has to switch on")
 }
 
 // loadLogons tells the core what an earlier daemon has left undone.
 func (h *daemonHost) loadLogons() {
-	var saved savedLogons
-	if err := h.loadJSON(logonFile, &saved); err != nil {
-		h.d.Warnf("read %s: %v; a node that was fenced may stay off", logonFile, err)
+	saved, err := logonFile.Read(h.d.Env.FS)
+	if err != nil {
+		h.d.Warnf("read %s: %v; a node that was fenced may stay off", logonFile.Path, err)
 	}
 	if saved.Cluster == h.d.Conf().Name && h.Now().Sub(saved.At) < fencing.LogonLife {
 		h.Step(fencing.OwedLogons{Nodes: saved.Nodes})

@@ -13,18 +13,18 @@ import (
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 )
 
 // A proof is the result of asking a node's fence devices for its status, which shows whether the node could be
 // fenced. This file runs the agents for the daemon's own proofs, loads the saved ones, and takes those of commands.
 
-const (
-	// proofFile keeps the last proof of each node.
-	proofFile = "/var/lib/haobox/fence_proofs.json"
-	// proofPollEvery is how often awaitProofDelivery asks whether a proof has reached all nodes. Our choice.
-	proofPollEvery = 10 * time.Millisecond
-)
+// proofFile keeps the last proof of each node.
+var proofFile = statefile.JSON[fencing.Proofs]{Path: "/var/lib/haobox/fence_proofs.json", Mode: statefile.Public}
+
+// proofPollEvery is how often awaitProofDelivery asks whether a proof has reached all nodes. Our choice.
+const proofPollEvery = 10 * time.Millisecond
 
 var _ fenced.Prover = (*daemonHost)(nil)
 
@@ -65,10 +65,9 @@ func (h *daemonHost) AskStatus(agent method.Start, ended func(method.Ended)) (ki
 
 // loadProofs tells the core what an earlier daemon has saved.
 func (h *daemonHost) loadProofs() {
-	var saved fencing.Proofs
-	err := h.loadJSON(proofFile, &saved)
+	saved, err := proofFile.Read(h.d.Env.FS)
 	if err != nil {
-		h.d.Warnf("read %s: %v; fencing has to be proven again", proofFile, err)
+		h.d.Warnf("read %s: %v; fencing has to be proven again", proofFile.Path, err)
 	} else if saved != nil {
 		h.Step(saved)
 	}

@@ -119,7 +119,7 @@ func (h *daemonHost) setMaintenance(ctx context.Context, in api.Maintenance) (ap
 		return api.Answer{}, err
 	}
 	// After a refusal, saved is nil, and nothing is awaited. Without one, Refuse returns nil.
-	unsaved := api.Unsaved(decisionFile, h.awaitSaved(saved, api.SaveLimit))
+	unsaved := api.Unsaved(decisionFile.Path, h.awaitSaved(saved, api.SaveLimit))
 	return api.Answer{Unsaved: unsaved}, unixhttp.Refuse(http.StatusConflict, refused)
 }
 

@@ -1,15 +1,16 @@
 package ondemand
 
 import (
-	"encoding/json"
-
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/internal/cluster/machineid"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 )
 
 // IdentityFile is where fenced keeps [SavedIdentities]. The commands read it, so that they do not depend on fenced.
-const IdentityFile = "/var/lib/haobox/fence_identities.json"
+var IdentityFile = statefile.JSON[SavedIdentities]{
+	Path: "/var/lib/haobox/fence_identities.json", Mode: statefile.Public,
+}
 
 // SavedIdentities is the content of [IdentityFile].
 type SavedIdentities struct {
@@ -23,15 +24,8 @@ type SavedIdentities struct {
 // A file that another machine has written does not count. This node was then cloned, and the other nodes may be clones
 // too, so the file may name the wrong machines.
 func LoadIdentities(files platform.FS, cluster string) fencing.Identities {
-	var saved SavedIdentities
-	text, err := files.ReadFile(IdentityFile)
-	if err != nil {
-		return nil
-	}
-	if err := json.Unmarshal(text, &saved); err != nil {
-		return nil
-	}
-	if saved.Cluster != cluster || saved.Machine != machineid.Read(files).Name() {
+	saved, err := IdentityFile.Read(files)
+	if err != nil || saved.Cluster != cluster || saved.Machine != machineid.Read(files).Name() {
 		return nil
 	}
 	return saved.Nodes

@@ -4,10 +4,7 @@ package rgmanagerhost
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"io/fs"
-	"path"
 	"slices"
 	"time"
 
@@ -15,6 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/executor"
 	"github.com/haobox/haobox/applets/rgmanager/state"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -40,12 +38,8 @@ type settingsWriter struct {
 // loadSettings reads the settings that were saved on this node. It returns none if the file is missing or damaged, or
 // belongs to a cluster with another name.
 func (h *daemonHost) loadSettings() state.SavedSettings {
-	var saved state.SavedSettings
-	text, err := h.d.Env.FS.ReadFile(api.SettingsFile)
-	if err == nil {
-		err = json.Unmarshal(text, &saved)
-	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	saved, err := state.SettingsFile.Read(h.d.Env.FS)
+	if err != nil {
 		h.d.Errorf("read %s: %v; only the other nodes know what is disabled, frozen or on standby",
 			api.SettingsFile, err)
 	}
@@ -59,12 +53,8 @@ func (h *daemonHost) loadSettings() state.SavedSettings {
 // loadAdoptedAttributes reads the node attributes that "haobox config import --adopt" has saved.
 func (h *daemonHost) loadAdoptedAttributes() (all []api.Attribute) {
 	for _, file := range []string{api.AdoptedAttributesFile, api.AdoptedTransientFile} {
-		var some []api.Attribute
-		text, err := h.d.Env.FS.ReadFile(file)
-		if err == nil {
-			err = json.Unmarshal(text, &some)
-		}
-		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		some, err := statefile.JSON[[]api.Attribute]{Path: file}.Read(h.d.Env.FS)
+		if err != nil {
 			h.d.Errorf("read %s: %v; adopting the services without these node attributes", file, err)
 		}
 		all = append(all, some...)
@@ -89,9 +79,7 @@ func (h *daemonHost) writeSettings() {
 	saved, result, urgent := writer.pending, make(chan error, 1), writer.urgent
 	writer.writing, writer.written, writer.urgent = saved, result, false
 	go func() {
-		text, _ := json.MarshalIndent(saved, "", "\t")        // texts and numbers cannot fail
-		_ = files.MkdirAll(path.Dir(api.SettingsFile), 0o755) // the write reports it
-		err := files.WriteFile(api.SettingsFile, append(text, '\n'), 0o644)
+		err := state.SettingsFile.Write(files, *saved)
 		result <- err
 		// Let the loop collect the result, and write any newer settings. A failure is left to the loop's periodic
 		// work, which calls writeSettings too, so that a broken disk causes no busy loop.

@@ -6,7 +6,9 @@ import (
 	"sort"
 	"strings"
 
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/statefile"
 )
 
 // The decisions of administrators must survive a restart of the whole cluster. So the state has a table of settings,
@@ -71,7 +73,10 @@ type Setting struct {
 // Settings is a table of settings, sorted by name and kind. Only Merge adds to it.
 type Settings []Setting
 
-// SavedSettings is the content of api.SettingsFile.
+// SettingsFile is where a node saves its settings.
+var SettingsFile = statefile.JSON[SavedSettings]{Path: api.SettingsFile, Mode: statefile.Public, Indent: true}
+
+// SavedSettings is the content of SettingsFile.
 type SavedSettings struct {
 	// Cluster keeps a node from taking the settings along to another cluster.
 	Cluster  string    `json:"cluster"`

@@ -22,6 +22,7 @@ import (
 
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -241,7 +242,12 @@ func (s Store) staleRecordFiles(r secrets.Record) []string {
 // save writes r to the recordFiles. A failure to write the index is not an error.
 func (s Store) save(r secrets.Record) error {
 	for _, file := range s.staleRecordFiles(r) {
-		err := s.write(file, content(r, file), 0o600)
+		var err error
+		if text := content(r, file); text != nil {
+			err = statefile.File{Path: file, Mode: statefile.Private}.Write(s.Env.FS, text)
+		} else {
+			err = s.write(file, nil, 0)
+		}
 		if err != nil && file == secrets.RecordPath { // A full /var must not stop the change of a password.
 			return fmt.Errorf("write the record of keys and secrets: %w", err)
 		}

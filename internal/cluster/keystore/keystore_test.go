@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -97,6 +98,27 @@ func TestRepair_LeavesACopiedKey(t *testing.T) {
 	must(0, s.Repair(t.Context()))
 	if !bytes.Equal(must(s.Env.FS.ReadFile(secrets.KeyPath)), valueOf("c")) {
 		t.Error("the key was replaced before any other node was asked")
+	}
+}
+
+// TestUpdate_LaterFormat: after a node has gone back from a later release, the other copy of the record may be old.
+func TestUpdate_LaterFormat(t *testing.T) {
+	t.Parallel()
+	for _, file := range recordFiles {
+		s := Store{Env: platformtest.NewEnv(t).Env}
+		setAll(t, s, "n")
+		must(0, s.Env.FS.WriteFile(file, []byte("haobox format 2\n"), 0o600))
+		before := secrets.Digest(s.Env.FS)
+		err := s.Update(t.Context(), func(r *secrets.Record) error {
+			r.Set(zvm, valueOf("x"), secrets.Origin{})
+			return nil
+		})
+		if changed := secrets.Digest(s.Env.FS) != before; changed || !errors.Is(err, statefile.ErrNewer) {
+			t.Errorf("%s: files have changed: %v, and the error is %v", file, changed, err)
+		}
+		if got, err := secrets.Read(s.Env.FS, "zvm"); got != string(valueOf("n")) {
+			t.Errorf("%s: fencing would get the password %q: %v", file, got, err)
+		}
 	}
 }
 

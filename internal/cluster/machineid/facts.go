@@ -14,10 +14,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"path"
 	"slices"
 
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -26,6 +26,11 @@ const (
 	RecordPath = "/var/lib/haobox/machine.json"
 	// bootPath holds Facts.boot. It is in memory, so no copy of the disk has it.
 	bootPath = "/run/haobox/machine.json"
+)
+
+var (
+	recordFile = statefile.JSON[[]sighting]{Path: RecordPath, Mode: statefile.Public}
+	bootFile   = statefile.JSON[bootState]{Path: bootPath, Mode: statefile.Public}
 )
 
 // Location tells a machine from a copy that has the same name. It is zero if the machine cannot tell.
@@ -97,18 +102,9 @@ type Facts struct {
 
 // Load returns the facts. A record that is missing or damaged says nothing.
 func Load(files platform.FS) Facts {
-	return Facts{
-		Machine: Read(files), seen: load[[]sighting](files, RecordPath), boot: load[bootState](files, bootPath),
-	}
-}
-
-func load[T any](files platform.FS, name string) (value T) {
-	text, err := files.ReadFile(name)
-	if err != nil || json.Unmarshal(text, &value) != nil {
-		var unknown T
-		return unknown
-	}
-	return value
+	seen, _ := recordFile.Read(files)
+	boot, _ := bootFile.Read(files)
+	return Facts{Machine: Read(files), seen: seen, boot: boot}
 }
 
 // Check says whether this machine is a node of conf. It needs no network, and changes nothing.
@@ -140,20 +136,19 @@ func (f Facts) Save(files platform.FS) error {
 	}
 	// The record is written first. If that fails, the file at bootPath keeps the old Accepted, which still shows that
 	// the machine came to its new location by a live relocation and is not a copy.
-	if err := save(files, RecordPath, f.seen); err != nil {
+	if err := save(files, recordFile, f.seen); err != nil {
 		return err
 	}
-	return save(files, bootPath, f.boot)
+	return save(files, bootFile, f.boot)
 }
 
-func save(files platform.FS, name string, value any) error {
+func save[T any](files platform.FS, file statefile.JSON[T], value T) error {
 	text, err := json.Marshal(value)
-	old, _ := files.ReadFile(name) // A file that cannot be read is replaced.
+	old, _ := files.ReadFile(file.Path) // A file that cannot be read is replaced.
 	if err != nil || bytes.Equal(old, text) {
 		return err
 	}
-	_ = files.MkdirAll(path.Dir(name), 0o755) // The write says what is wrong.
-	return files.WriteFile(name, text, 0o644)
+	return file.Write(files, value)
 }
 
 // Export returns a file for [RecordPath] that any node of conf may get, or nil if no location is known. machineOf

@@ -5,11 +5,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"net/url"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/internal/util/statefile"
 )
 
 // An event is one line, on disk and in messages: the CRC-32 of its JSON in eight hexadecimal
@@ -21,20 +20,11 @@ const (
 	maxLine = 32 << 10
 )
 
-// File returns the path at which a daemon keeps its history. It has the name of the cluster, so that a node that moves
+// File returns the file in which a daemon keeps its history. It has the name of the cluster, so that a node that moves
 // to another cluster does not bring the old events along.
-func File(daemon, cluster string) string {
-	return "/var/lib/haobox/" + daemon + "-" + url.PathEscape(cluster) + ".history"
-}
-
-// ReadFile returns up to MaxFile bytes of a file. After an error, it also returns the bytes that it has read.
-func ReadFile(files platform.FS, name string) ([]byte, error) {
-	f, err := files.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, MaxFile))
+func File(daemon, cluster string) statefile.File {
+	name := "/var/lib/haobox/" + daemon + "-" + url.PathEscape(cluster) + ".history"
+	return statefile.File{Path: name, Mode: statefile.Private, Limit: MaxFile}
 }
 
 func sumOf(text []byte) []byte { return fmt.Appendf(nil, "%08x ", crc32.ChecksumIEEE(text)) }

@@ -27,7 +27,7 @@ func (s Source) Events(ctx context.Context, q api.EventQuery) ([]api.Event, erro
 	if err == nil || s.Conf == nil {
 		return events, err
 	}
-	text, _ := ReadFile(s.Files, File(string(s.Daemon), s.Conf.Name)) // After an error, use what was read before it.
+	text, _ := File(string(s.Daemon), s.Conf.Name).Read(s.Files) // After an error, use what was read before it.
 	if len(text) == 0 {
 		return nil, err
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cib"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/systemd"
@@ -127,7 +128,7 @@ func (r *run) save(name string, value any, mode fs.FileMode) error {
 	if err != nil {
 		return err
 	}
-	return r.write(name, append(text, '\n'), mode)
+	return statefile.File{Path: name, Mode: statefile.Mode(mode)}.Write(r.Env.FS, append(text, '\n'))
 }
 
 func (r *run) write(name string, text []byte, mode fs.FileMode) error {

@@ -6,12 +6,10 @@ package longop
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
-	"path"
 	"slices"
 
 	"golang.org/x/sys/unix"
@@ -114,12 +112,7 @@ func (s nodeView) store(offered ...api.Operation) (record, error) {
 	if err != nil || !changed {
 		return merged, err
 	}
-	text, err := json.Marshal(merged)
-	if err != nil {
-		return merged, err
-	}
-	_ = s.env.FS.MkdirAll(path.Dir(api.OperationsFile), 0o755) // The write says what is wrong.
-	return merged, s.env.FS.WriteFile(api.OperationsFile, text, 0o600)
+	return merged, api.WriteOperations(s.env.FS, merged)
 }
 
 // share stores some operations, offers them to other nodes, and stores the newer versions that those answer with. It

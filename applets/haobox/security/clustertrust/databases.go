@@ -3,7 +3,6 @@
 package clustertrust
 
 import (
-	"encoding/json"
 	"errors"
 	"io/fs"
 	"os"
@@ -12,7 +11,6 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/postgres"
 	"github.com/haobox/haobox/applets/rgmanager/state"
 	"github.com/haobox/haobox/conf/resource"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -23,10 +21,8 @@ import (
 // The cluster may continue elsewhere, and this machine may have missed a failover. So a server is left as a standby,
 // unless it was the last primary and its synchronous standby was disabled with it, as "haobox cluster destroy" does.
 func ReleaseDatabases(env platform.Env) (notes []string) {
-	var saved state.SavedSettings
 	// If the settings cannot be read, no instance counts as disabled, and all servers are safely left as standbys.
-	text, _ := env.FS.ReadFile(api.SettingsFile)
-	_ = json.Unmarshal(text, &saved)
+	saved, _ := state.SettingsFile.Read(env.FS)
 	machine := agents.Machine{Kill: proc.Kill, AsUser: proc.As, IsRoot: os.Geteuid() == 0}
 	for _, server := range postgres.ListGuarded(env.FS) {
 		line, err := server.Release(env, machine, endedAsPrimary(saved.Settings, server))
