@@ -364,7 +364,7 @@ lab-postgres: tools ## as root: the cases of PostgreSQL in each of LAYOUTS, with
 	done; exit $$status
 
 test-postgres: ## as root: the system tests of the agent postgres, with the version that the Debian SUITE has
-	go test -c -tags system -vet=off -o bin/postgres.test ./applets/rgmanager/postgres
+	go test -c -tags system -vet=off -o bin/postgres.test ./applets/feature/postgres
 	tools/with-postgres '$(SUITE)' bin/postgres.test -test.timeout $(TEST_TIMEOUT)
 
 lab-all: tools ## as root: all cases of tools/lab/cases three times, and all pairs of faults; takes hours

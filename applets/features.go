@@ -9,11 +9,13 @@ import (
 	"github.com/haobox/haobox/applets/feature/libvirt/libvirtcmd"
 	"github.com/haobox/haobox/applets/feature/monitoring"
 	"github.com/haobox/haobox/applets/feature/pacemaker/pacemakercmd"
+	"github.com/haobox/haobox/applets/feature/postgres/postgrescmd"
 	"github.com/haobox/haobox/applets/feature/roll/rollcmd"
 	"github.com/haobox/haobox/applets/feature/simulate"
 	"github.com/haobox/haobox/applets/fenced/hypervisor"
 	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/haobox/nodeapi"
+	"github.com/haobox/haobox/applets/rgmanager/catalog"
 )
 
 // features are the optional features. tools/without-features deletes each with its row, and tests the rest.
@@ -23,14 +25,16 @@ var features = []feature.Feature{
 	libvirtcmd.Feature,
 	monitoring.Feature,
 	pacemakercmd.Feature,
+	postgrescmd.Feature,
 	rollcmd.Feature,
 	simulate.Feature,
 }
 
-// UseFeatures hands the drivers and the operations of the features to the core. All calls it, so it has happened
-// before any applet runs.
+// UseFeatures hands the agents, drivers and operations of the features to the core. All calls it, so it has
+// happened before any applet runs.
 var UseFeatures = sync.OnceFunc(func() {
 	for _, f := range features {
+		catalog.Add(f.Agents...)
 		hypervisor.Add(f.Drivers...)
 		nodeapi.Add(f.Operations)
 	}

@@ -58,7 +58,7 @@ func TestGrammar_EffectOrWarning(t *testing.T) {
 		t.Fatalf("one file has two effects:\n%s\n%s", plain, again)
 	}
 	code := source(t, "applets/rgmanager/agents/*.go") + source(t, "applets/rgmanager/agents/*/*.go") +
-		source(t, "applets/rgmanager/catalog/*.go") + source(t, "applets/rgmanager/postgres/*.go") +
+		source(t, "applets/rgmanager/catalog/*.go") + source(t, "applets/feature/postgres/*.go") +
 		source(t, "applets/rgmanager/rivals/*.go") + source(t, "conf/resource/compare.go") +
 		source(t, "conf/resource/service.go") + source(t, "conf/resource/relations.go") +
 		source(t, "conf/resource/subdir.go") + source(t, "conf/resource/diskwarning.go")

@@ -7,6 +7,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/haobox/nodeapi"
+	"github.com/haobox/haobox/applets/rgmanager/agents"
 )
 
 // Feature is a row of the table. Each field may be empty.
@@ -17,6 +18,8 @@ type Feature struct {
 	Commands []haobox.Command
 	// Operations are its rows of the node API.
 	Operations nodeapi.Extension
+	// Agents are its resource agents. Their metadata stay in conf/agents.
+	Agents []agents.Kind
 	// Drivers are its kinds of hypervisor. A driver brings its checks for doctor, and its form for luci.
 	Drivers []driver.Driver
 }

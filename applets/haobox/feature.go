@@ -10,6 +10,7 @@ import (
 	"github.com/urfave/cli/v2"
 
 	"github.com/haobox/haobox/applets/applet"
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
@@ -73,9 +74,27 @@ func (s Session) Result(c *cli.Context, value any, text string) error {
 // Progress tells the user what the command does now.
 func (s Session) Progress(line string) { s.conn.progress(line) }
 
+// ServiceResult returns a function that takes the two results of an operation on a service, and prints them.
+func (s Session) ServiceResult(c *cli.Context) func(service.Result, error) error {
+	return s.conn.serviceResult(c)
+}
+
+// Remote declares that a command only calls operations, so that it also works from another machine, with --server.
+func (s Session) Remote(command *cli.Command) *cli.Command { return s.conn.remote(command) }
+
+// WithDeclinedRun adds a --dry-run, which makes all checks and answers no to the first question.
+func (s Session) WithDeclinedRun(command *cli.Command) *cli.Command {
+	return s.conn.withDeclinedRun(command)
+}
+
 // Call carries out an operation. It prints the progress and asks the questions.
 func Call[In, Out any](c *cli.Context, s Session, op rpc.Operation[In, Out], in In) (Out, error) {
 	return call(c, s.conn, op, in)
+}
+
+// CallLong is Call for a long operation. Signals mean the same as for Attend.
+func CallLong[In, Out any](c *cli.Context, s Session, op rpc.Operation[In, Out], in In) (Out, error) {
+	return callLong(c, s.conn, op, in)
 }
 
 // Attend calls run, which starts a long operation. The first Ctrl-C asks that to stop; other signals end only run.
@@ -93,6 +112,18 @@ func Failed(c *cli.Context, err error) error { return failed(c, err) }
 
 // These make the options that mean the same for all commands.
 var JSONFlag, YesFlag, DryRunFlag = jsonFlag, yesFlag, dryRunFlag
+
+// These make and read the operand and the options of a command that acts on a service.
+var (
+	ServiceName, ServiceFlags, ServiceWait = serviceName, serviceFlags, serviceWait
+	Waiting, ChangeOptions                 = waiting, changeOptions
+)
+
+// Action checks the number of a command's operands, and ChangeText shows a change of the configuration.
+var Action, ChangeText = action, changeText
+
+// AnyNumber is the limit of Action for a command that takes any number of operands.
+const AnyNumber = anyNumber
 
 // LinuxOnly returns a hidden command that only says that it needs Linux.
 func LinuxOnly(name string) *cli.Command {

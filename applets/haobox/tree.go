@@ -35,7 +35,6 @@ func (t tool) commands() []*cli.Command {
 			conn.remote(alertCommands{conn}.alert())),
 		underHeading("Manage",
 			conn.remote(serviceCommands{conn}.service()),
-			postgresCommands{conn}.postgres(),
 			t.node(), t.cluster(), t.fence(), t.quorum(), t.config(), t.security()),
 		t.unlisted(),
 	)

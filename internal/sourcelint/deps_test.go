@@ -491,7 +491,7 @@ func sourceFault(pkg string, n ast.Node) string {
 }
 
 // runsAgents matches the packages in which the end of a limit fails a resource.
-var runsAgents = regexp.MustCompile(`^applets/rgmanager/(agents|postgres)`)
+var runsAgents = regexp.MustCompile(`^applets/(rgmanager/agents|feature/postgres$)`)
 
 var route = regexp.MustCompile(`^"([A-Z]+ )?/v1/`)
 

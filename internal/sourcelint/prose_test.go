@@ -32,7 +32,7 @@ var textReaders = map[string]string{
 	"applets/feature/libvirt":                      "that of libvirt and of the library for SSH",
 	"applets/ksys":                                 "that of PowerHA, RSCT and AIX",
 	"applets/rgmanager/agents":                     "that of the kernel and of the programs that the agents run",
-	"applets/rgmanager/postgres":                   "PostgreSQL's",
+	"applets/feature/postgres":                     "PostgreSQL's",
 	"applets/fence_zvm/smapid":                     "the commands that are simulated",
 	"applets/fence_zvm/zvmsim":                     "the commands that are simulated",
 	"applets/feature/simulate/sim":                 "the commands that are simulated, and log lines for statistics",

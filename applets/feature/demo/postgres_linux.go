@@ -21,8 +21,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/haobox/haobox/applets/feature/postgres"
 	"github.com/haobox/haobox/applets/fence_zvm/smapid"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform"

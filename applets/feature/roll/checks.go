@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/verify"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
@@ -34,7 +34,7 @@ func harmless(kind api.ProblemKind) bool {
 		statuspage.KindProgramReplaced, statuspage.KindRolling, statuspage.KindRollStopped, statuspage.KindNodeStandby,
 		statuspage.KindDrillFailed, statuspage.KindEventsOff, statuspage.KindAlertMissing,
 		statuspage.KindAlertUndelivered, statuspage.KindSettingsDiffer, statuspage.KindCertificateExpires,
-		statuspage.KindDiskFull, postgres.PendingRestart,
+		statuspage.KindDiskFull, agents.PendingRestart,
 		// These need not block here, because the method drained checks whether the cluster can lose each node.
 		statuspage.KindNoRedundancy, statuspage.KindStandbyQuorum,
 	}, kind)

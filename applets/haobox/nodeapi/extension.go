@@ -10,6 +10,8 @@ import (
 type Extension struct {
 	// Table returns its operations with their handlers on a node.
 	Table func(clusterops.Local) rpc.Table
+	// Replaces names the operations of the core for which Table has a handler that does more.
+	Replaces []string
 	// Kinds are its long operations.
 	Kinds []longop.AnyKind
 }

@@ -1,6 +1,8 @@
 package nodeapi
 
 import (
+	"slices"
+
 	"github.com/haobox/haobox/applets/fenced/ondemand"
 	"github.com/haobox/haobox/applets/haobox/cluster/link"
 	"github.com/haobox/haobox/applets/haobox/drill"
@@ -79,7 +81,6 @@ func Table(node clusterops.Local) rpc.Table {
 		service.RefreshAll.Handle(services.RefreshAll),
 		service.Promote.Handle(services.Promote),
 		service.Add.Handle(services.Add),
-		service.AddPostgres.Handle(services.AddPostgres),
 		service.CheckAction.Handle(services.CheckAction),
 		service.ProposeCheck.Handle(services.ProposeCheck),
 		service.Set.Handle(services.Set),
@@ -95,7 +96,7 @@ func Table(node clusterops.Local) rpc.Table {
 		clusterops.StoreConfig.Handle(general.StoreConfig),
 		clusterops.ChangeNode.Handle(general.ChangeNode),
 		clusterops.ListSecrets.Handle(general.ListSecrets),
-		clusterops.SetSecret.Handle(services.SetSecret), // It wraps general.SetSecret, and also waits for databases.
+		clusterops.SetSecret.Handle(general.SetSecret),
 		clusterops.RemoveSecret.Handle(general.RemoveSecret),
 		clusterops.ListAttributes.Handle(general.ListAttributes),
 		clusterops.GetAttribute.Handle(general.GetAttribute),
@@ -203,7 +204,7 @@ func Table(node clusterops.Local) rpc.Table {
 		longop.Interrupt.Handle(LongOperations(node).Interrupt),
 		longop.Exchange.Handle(LongOperations(node).Exchange),
 
-		// Drills and PostgreSQL
+		// Drills
 		drill.Plan.Handle(drills.Plan),
 		drill.Run.Handle(drills.Run),
 		drill.Last.Handle(drills.Last),
@@ -211,13 +212,6 @@ func Table(node clusterops.Local) rpc.Table {
 		drill.Forget.Handle(drills.Forget),
 		drill.Restrict.Handle(drills.Restrict),
 		drill.Kill.Handle(drills.Kill),
-		service.ApplyPassword.Handle(services.ApplyPassword),
-		service.PostgresShow.Handle(services.PostgresShow),
-		service.PostgresSet.Handle(services.PostgresSet),
-		service.PostgresHBA.Handle(services.PostgresHBA),
-		service.PostgresRebuild.Handle(services.PostgresRebuild),
-		service.PostgresRestore.Handle(services.PostgresRestore),
-		service.PostgresUpgrade.Handle(services.PostgresUpgrade),
 
 		// A member's part in a change of the configuration
 		configapply.LeadChange.Handle(node.Lead),
@@ -252,6 +246,7 @@ func Table(node clusterops.Local) rpc.Table {
 		preflight.TryHealthChecks.Handle(api.TryHealthChecks.Via(api.NewClient(node.Env.FS))),
 	}
 	for _, e := range extensions {
+		table = slices.DeleteFunc(table, func(r rpc.Row) bool { return slices.Contains(e.Replaces, r.Name) })
 		table = append(table, e.Table(node)...)
 	}
 	return table
@@ -268,7 +263,7 @@ func LongOperations(node clusterops.Local) longop.Member {
 		lifecycle.Starting, lifecycle.Stopping, lifecycle.Destroying, lifecycle.Removing, lifecycle.Replacing,
 		invitation.Adding, rekey.Changing, qdisk.Adding,
 
-		// Drills and PostgreSQL
-		drill.Kind, service.RestoreKind, service.UpgradeKind, service.RestartKind,
+		// Drills and services
+		drill.Kind, service.RestartKind,
 	)}
 }

@@ -2,7 +2,7 @@
 // edit function may run several times, each time on a fresh copy of cluster.conf. To "prove" a service is to poll the
 // status until that shows it running. A "trial" runs a new service once on each other node.
 //
-// settle waits until a service is at rest, and hindrance returns an error if the cluster would not act on it now, as
+// Settle waits until a service is at rest, and Hindrance returns an error if the cluster would not act on it now, as
 // in maintenance mode. Result.Offer proposes a further step to the user, which is to open ports in the firewall.
 
 package service
@@ -23,11 +23,11 @@ import (
 )
 
 // These are the values for the parameter check of change.
-const checkOnly, applyChange = true, false
+const CheckOnly, ApplyChange = true, false
 
-// change edits the configuration. With check it only finds out what would happen. If the edit needs files copied to a
+// Change edits the configuration. With check it only finds out what would happen. If the edit needs files copied to a
 // shared disk, it asks the user and repeats itself with their consent.
-func (o Operator) change(
+func (o Operator) Change(
 	ctx context.Context, spec *Spec, check bool, edit func(*xmldoc.Document) error,
 ) (api.Change, error) {
 	options := o.Options
@@ -49,7 +49,7 @@ func (o Operator) change(
 			return change, err
 		}
 		o.Options.Data.Consent = confchange.Agreed
-		return o.change(ctx, spec, check, edit)
+		return o.Change(ctx, spec, check, edit)
 	}
 	if !check {
 		for _, note := range change.Notes {
@@ -75,7 +75,7 @@ func (o Operator) confirmCopy(offers []string) error {
 // Add defines a service, waits until it runs, gives it a health check, and tries it on the other nodes. It may be
 // repeated: a service that exists with the same settings is left as it is.
 func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
-	spec, err := in.newSpec()
+	spec, err := in.NewSpec()
 	if err != nil {
 		return Result{}, err
 	}
@@ -83,21 +83,21 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 		return Result{}, rpc.Errorf(rpc.Invalid, "specify its resources, such as --ip 10.0.0.5/24 --unit nginx")
 	}
 	spec.resolveAliases(h.Node.Env.FS)
-	o, name := h.editor(ctx, in), in.Service
-	st, err := o.status(ctx)
+	o, name := h.Editor(ctx, in), in.Service
+	st, err := o.Status(ctx)
 	if err == nil && !o.Options.Check {
-		err = hindrance(st, nil, withStart)
+		err = Hindrance(st, nil, WithStart)
 	}
 	if err != nil {
 		return Result{}, err
 	}
-	spec.olderMember = st.OlderMember
-	var added definition
+	spec.OlderMember = st.OlderMember
+	var added Definition
 	var before footprints
 	o.sequel = func() []string { return in.plannedTrial(added) }
-	change, err := o.change(ctx, spec, o.Options.Check, func(doc *xmldoc.Document) error {
-		err := spec.add(doc, name)
-		added, _ = find(doc, name) // It is there, whether it is new or not.
+	change, err := o.Change(ctx, spec, o.Options.Check, func(doc *xmldoc.Document) error {
+		err := spec.AddTo(doc, name)
+		added, _ = Find(doc, name) // It is there, whether it is new or not.
 		if err == nil && !o.Options.Check {
 			before = o.observe(added).LookAll(ctx, allowedNodes(added))
 		}
@@ -109,7 +109,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 		}
 		return Result{Name: name, Changed: change.Changed, Change: &change}, err
 	}
-	s, err := o.settle(ctx, added.id())
+	s, err := o.Settle(ctx, added.ID())
 	if err != nil {
 		return Result{}, err
 	}
@@ -146,7 +146,7 @@ func (h Handlers) Add(ctx context.Context, in Edit) (Result, error) {
 // startAdded sees to it that the service of an Add is running. s is its state at rest. isNew is false if the service
 // was in cluster.conf before, because the user has repeated the command.
 func (o Operator) startAdded(
-	ctx context.Context, name string, added definition, s *api.Service, isNew bool, p patience,
+	ctx context.Context, name string, added Definition, s *api.Service, isNew bool, p patience,
 ) (Result, error) {
 	// Reason is the service's last failure. A stop by a person clears it.
 	stoppedByPerson := s.State == api.ServiceDisabled && s.Reason == ""
@@ -161,23 +161,23 @@ func (o Operator) startAdded(
 	case s.Up(), s.State == api.ServiceFailed, isNew && s.Reason != "":
 		return o.proveNew(ctx, added, isNew, p) // The cluster has acted by itself, so only the outcome is checked.
 	}
-	if err := o.enable(ctx, s.Name, anyNode); err != nil {
+	if err := o.Enable(ctx, s.Name, AnyNode); err != nil {
 		return resultOf(s, isNew), err
 	}
-	return o.proveNew(ctx, added, didChange, p)
+	return o.proveNew(ctx, added, DidChange, p)
 }
 
-// proveNew proves that a service which has just been added is running. Unlike proveRunning, it accepts that other
+// proveNew proves that a service which has just been added is running. Unlike ProveRunning, it accepts that other
 // nodes cannot reach the service, because its port may be opened next. changed becomes Result.Changed.
-func (o Operator) proveNew(ctx context.Context, d definition, changed bool, p patience) (Result, error) {
-	top := config.Decode(d.doc).Set(resource.Builtin()).ByID(d.id())
+func (o Operator) proveNew(ctx context.Context, d Definition, changed bool, p patience) (Result, error) {
+	top := config.Decode(d.doc).Set(resource.Builtin()).ByID(d.ID())
 	if top == nil { // It cannot be read with the built-in rules alone, so there is no tree to take its ports from.
-		return o.proveRunning(ctx, d.id(), anyNode, changed)
+		return o.ProveRunning(ctx, d.ID(), AnyNode, changed)
 	}
 	if err := o.awaitPorts(ctx, top, o.observe(d), p); err != nil {
 		return Result{}, err
 	}
-	s, err := o.proveStarted(ctx, d.id())
+	s, err := o.proveStarted(ctx, d.ID())
 	if err != nil {
 		return Result{}, err
 	}
@@ -187,10 +187,10 @@ func (o Operator) proveNew(ctx context.Context, d definition, changed bool, p pa
 	return resultOf(s, changed), nil
 }
 
-// bringUp starts a service unless it runs, and proves that it runs.
-func (o Operator) bringUp(ctx context.Context, id string) (Result, error) {
-	if err := o.enable(ctx, id, anyNode); err != nil {
+// BringUp starts a service unless it runs, and proves that it runs.
+func (o Operator) BringUp(ctx context.Context, id string) (Result, error) {
+	if err := o.Enable(ctx, id, AnyNode); err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, id, anyNode, didChange)
+	return o.ProveRunning(ctx, id, AnyNode, DidChange)
 }

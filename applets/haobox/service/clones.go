@@ -51,12 +51,12 @@ func (o Operator) startInstances(ctx context.Context, st *api.Status, id, node s
 		changed = true
 	}
 	if changed {
-		o.Progress("starting the instances of " + shortName(id))
+		o.Progress("starting the instances of " + ShortName(id))
 	}
-	if err := o.enable(ctx, id, anyNode); err != nil {
+	if err := o.Enable(ctx, id, AnyNode); err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, id, anyNode, changed)
+	return o.ProveRunning(ctx, id, AnyNode, changed)
 }
 
 // restartInstances restarts one instance after the other, and the promoted ones last.
@@ -65,7 +65,7 @@ func (o Operator) restartInstances(ctx context.Context, st *api.Status, id strin
 		if err := o.restartRolling(ctx, id, role.Name); err != nil {
 			return Result{}, err
 		}
-		return o.proveRunning(ctx, id, anyNode, didChange)
+		return o.ProveRunning(ctx, id, AnyNode, DidChange)
 	}
 	for _, promoted := range []bool{false, true} {
 		for _, c := range st.Instances(id) {
@@ -77,12 +77,12 @@ func (o Operator) restartInstances(ctx context.Context, st *api.Status, id strin
 			}
 		}
 	}
-	return o.proveRunning(ctx, id, anyNode, didChange)
+	return o.ProveRunning(ctx, id, AnyNode, DidChange)
 }
 
 // missingInstance returns an error if an instance of a clone should run and does not.
 func (o Operator) missingInstance(ctx context.Context, id string) error {
-	st, err := o.status(ctx)
+	st, err := o.Status(ctx)
 	if err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (o Operator) missingInstance(ctx context.Context, id string) error {
 		down := c.State == api.ServiceStopped || c.State == api.ServiceDisabled
 		hasFailed := down && c.Reason != ""
 		if hasFailed && !st.Unneeded(&c) {
-			return notRunning(&c, c.Reason)
+			return NotRunning(&c, c.Reason)
 		}
 	}
 	return nil
@@ -106,11 +106,11 @@ func refuseMove(st *api.Status, s *api.Service) error {
 		isRole := role.Replication != nil && role.InstanceOf == ""
 		if isRole && slices.Contains(role.Replication.Instances, id) {
 			return fmt.Errorf(`an instance of %s cannot be moved; for a switchover, run "haobox service move %s"`,
-				shortName(id), shell.Word(shortName(role.Name)))
+				ShortName(id), shell.Word(ShortName(role.Name)))
 		}
 	}
 	return fmt.Errorf(`an instance of a clone cannot be moved; "haobox service stop %s@NODE" stops one`,
-		shell.Word(shortName(id)))
+		shell.Word(ShortName(id)))
 }
 
 // Promote starts a service with <promote> on a node whose instance is not known to have all data. It first shows what
@@ -121,7 +121,7 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	if node == "" {
 		return Result{}, rpc.Errorf(rpc.Invalid, "name the node that should become the primary")
 	}
-	st, s, err := o.lookToAct(ctx, name, withStart)
+	st, s, err := o.LookToAct(ctx, name, WithStart)
 	if err != nil {
 		return Result{}, err
 	}
@@ -130,16 +130,16 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 			s = c
 		}
 	}
-	name = shortName(s.Name)
+	name = ShortName(s.Name)
 	if s.Replication == nil {
-		return Result{}, notARole(st, s)
+		return Result{}, NotARole(st, s)
 	}
 	target, err := nodeID(st, node)
 	switch {
 	case err != nil:
 		return Result{}, err
 	case s.Owner == target:
-		return o.proveRunning(ctx, s.Name, target, noChange)
+		return o.ProveRunning(ctx, s.Name, target, NoChange)
 	case s.Owner != 0:
 		return Result{}, fmt.Errorf(`%s is %v on %s; for a switchover, run "haobox service move %[5]s %[4]s"`,
 			name, s.State, s.OwnerName, node, shell.Word(name))
@@ -149,14 +149,14 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	}
 	// The first request accepts no loss, so that no alert reports one where no data can be lost.
 	request := api.Promote{Service: s.Name, Node: node, By: clusterops.Requester(ctx)}
-	a, err := o.promote(ctx, request)
+	a, err := o.Promote(ctx, request)
 	mayLoseData := err == nil && a.Code == api.ResultNo
 	if mayLoseData && in.AcceptLoss {
 		if err := o.Confirm("Warning: " + LossWarning(name, node) + "\nPromote it?"); err != nil {
 			return Result{}, err
 		}
 		request.AcceptLoss = true
-		a, err = o.promote(ctx, request)
+		a, err = o.Promote(ctx, request)
 	}
 	if err == nil {
 		err = PromoteError(a, name, node)
@@ -164,17 +164,17 @@ func (h Handlers) Promote(ctx context.Context, in Promotion) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, s.Name, target, didChange)
+	return o.ProveRunning(ctx, s.Name, target, DidChange)
 }
 
-// promote sends the request to rgmanager, and waits up to o.Wait for its answer.
-func (o Operator) promote(ctx context.Context, p api.Promote) (api.Answer, error) {
+// Promote sends the request to rgmanager, and waits up to o.Wait for its answer.
+func (o Operator) Promote(ctx context.Context, p api.Promote) (api.Answer, error) {
 	limited, cancel := context.WithTimeout(ctx, o.Wait)
 	defer cancel()
-	a, err := api.PromoteNode.Call(limited, o.daemons().WithLimit(rpc.WaitLimit), p)
+	a, err := api.PromoteNode.Call(limited, o.Daemons().WithLimit(rpc.WaitLimit), p)
 	expired := limited.Err() != nil && ctx.Err() == nil
 	if err != nil && expired {
-		err = o.timedOut(p.Service, "is not promoted yet")
+		err = o.TimedOut(p.Service, "is not promoted yet")
 	}
 	return a, err
 }
@@ -209,15 +209,15 @@ func PromoteError(a api.Answer, service, node string) error {
 	return fmt.Errorf(`cannot promote %s on %s: %s; see "haobox why %s"`, service, node, why, shell.Word(service))
 }
 
-// notARole returns the error for promoting a service without <promote>. For a clone, it names the role to use instead.
-func notARole(st *api.Status, s *api.Service) error {
+// NotARole returns the error for promoting a service without <promote>. For a clone, it names the role to use instead.
+func NotARole(st *api.Status, s *api.Service) error {
 	for _, role := range st.Services {
 		if role.Replication != nil && slices.Contains(role.Replication.Instances, s.ConfiguredName()) {
 			return fmt.Errorf("%s is the clone; name the service that promotes it, %s",
-				shortName(s.ConfiguredName()), shortName(role.ConfiguredName()))
+				ShortName(s.ConfiguredName()), ShortName(role.ConfiguredName()))
 		}
 	}
-	return fmt.Errorf(`%s has no <promote>; "haobox service start" starts it`, shortName(s.Name))
+	return fmt.Errorf(`%s has no <promote>; "haobox service start" starts it`, ShortName(s.Name))
 }
 
 // KnownData says in sentences what the cluster knows about the data of a service with <promote>.
@@ -236,7 +236,7 @@ func KnownData(st *api.Status, s *api.Service) (lines []string) {
 		for _, c := range statuspage.InstancesOf(st, name) {
 			states = append(states, c.String())
 		}
-		lines = append(lines, "Instances of "+shortName(name)+": "+strings.Join(states, "; ")+".")
+		lines = append(lines, "Instances of "+ShortName(name)+": "+strings.Join(states, "; ")+".")
 	}
 	if data.LastKnown != "" {
 		lines = append(lines, "The database is known to have reached "+data.LastKnown+".")
@@ -248,15 +248,15 @@ func KnownData(st *api.Status, s *api.Service) (lines []string) {
 	}
 	lines = append(lines, "Eligible now: "+cmp.Or(strings.Join(data.Eligible, ", "), "no node")+".")
 	if s.Wait.Text != "" {
-		lines = append(lines, shortName(s.Name)+": "+s.Wait.Text+".")
+		lines = append(lines, ShortName(s.Name)+": "+s.Wait.Text+".")
 	}
 	return lines
 }
 
-// promoted returns the clones that this service promotes.
-func (d definition) promoted() (all []definition) {
-	for _, use := range d.uses("promote") {
-		if other, err := find(d.doc, nameOf(use)); err == nil && other.elem != d.elem {
+// Promoted returns the clones that this service promotes.
+func (d Definition) Promoted() (all []Definition) {
+	for _, use := range d.Uses("promote") {
+		if other, err := Find(d.doc, nameOf(use)); err == nil && other.elem != d.elem {
 			all = append(all, other)
 		}
 	}
@@ -265,23 +265,23 @@ func (d definition) promoted() (all []definition) {
 
 // checkUnused returns an error if this service cannot be removed, because another one refers to it. The services in
 // leaving are removed along with it, so their references do not count.
-func (d definition) checkUnused(leaving []definition) error {
+func (d Definition) checkUnused(leaving []Definition) error {
 	set := resource.Outline(d.doc.Root)
-	for _, other := range definitions(d.doc) {
+	for _, other := range Definitions(d.doc) {
 		if slices.Contains(leaving, other) {
 			continue
 		}
-		if slices.Contains(other.promoted(), d) {
+		if slices.Contains(other.Promoted(), d) {
 			return fmt.Errorf(`%s promotes %s; "haobox service remove %s" removes both`,
-				other.name(), d.name(), shell.Word(other.name()))
+				other.Name(), d.Name(), shell.Word(other.Name()))
 		}
-		switch attr := set.Relations(set.At(other.elem)).Naming(d.id()); {
+		switch attr := set.Relations(set.At(other.elem)).Naming(d.ID()); {
 		case attr == "depend":
 			return fmt.Errorf(`%s depends on %s; remove it first, or run "haobox service set %s --depend ''"`,
-				other.name(), d.name(), shell.Word(other.name()))
+				other.Name(), d.Name(), shell.Word(other.Name()))
 		case attr != "":
 			return fmt.Errorf(`%s refers to %s in %s; remove it first, or run "haobox service set %s %[3]s="`,
-				other.name(), d.name(), attr, shell.Word(other.name()))
+				other.Name(), d.Name(), attr, shell.Word(other.Name()))
 		}
 	}
 	return nil

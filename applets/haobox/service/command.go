@@ -53,7 +53,7 @@ func (h Handlers) ShowCommand(ctx context.Context, in Name) (Command, error) {
 	if err != nil {
 		return Command{}, err
 	}
-	d, err := find(doc, in.Service)
+	d, err := Find(doc, in.Service)
 	if err != nil {
 		return Command{}, err
 	}
@@ -62,35 +62,35 @@ func (h Handlers) ShowCommand(ctx context.Context, in Name) (Command, error) {
 
 // commandWriter collects the Command for one service.
 type commandWriter struct {
-	definition
+	Definition
 	Command
 	redactor *config.Redactor
 	// blank is the document without the service.
 	blank *xmldoc.Document
 }
 
-func (d definition) command() (Command, error) {
+func (d Definition) command() (Command, error) {
 	if d.elem.Name != "service" || d.elem.Has("ref") {
 		return Command{}, fmt.Errorf(`"haobox service add" cannot make %s; "haobox config show" prints its definition`,
-			shortName(d.id()))
+			ShortName(d.ID()))
 	}
-	w := &commandWriter{definition: d, redactor: config.RedactorOf(d.doc).OnlyPasswords(), blank: d.doc.Clone()}
-	copied, err := find(w.blank, d.id())
+	w := &commandWriter{Definition: d, redactor: config.RedactorOf(d.doc).OnlyPasswords(), blank: d.doc.Clone()}
+	copied, err := Find(w.blank, d.ID())
 	if err != nil {
 		return Command{}, err
 	}
-	for _, use := range slices.Backward(copied.uses()) {
+	for _, use := range slices.Backward(copied.Uses()) {
 		copied.removeUse(use)
 	}
 	copied.leaveDomain()
 	copied.removeUse(copied.elem)
-	if err := CheckName(d.name()); err != nil {
+	if err := CheckName(d.Name()); err != nil {
 		w.notef("the command needs another name: %v", err)
 	}
 	w.writeResources()
 	w.writeHealth()
 	w.writeAttributes()
-	w.Line = shell.Join(append([]string{"haobox", "service", "add", d.name()}, optionWords(w.Settings)...))
+	w.Line = shell.Join(append([]string{"haobox", "service", "add", d.Name()}, optionWords(w.Settings)...))
 	return w.Command, nil
 }
 
@@ -117,12 +117,12 @@ func (w *commandWriter) write(option, value string) {
 }
 
 // try returns the service that some settings would make.
-func (w *commandWriter) try(settings []Setting) (made definition, ok bool) {
+func (w *commandWriter) try(settings []Setting) (made Definition, ok bool) {
 	spec, err := parseSpec(settings)
 	if err != nil {
 		return made, false
 	}
-	made = spec.create(w.blank.Clone(), w.name())
+	made = spec.create(w.blank.Clone(), w.Name())
 	return made, spec.edit(made) == nil
 }
 
@@ -174,7 +174,7 @@ func (w *commandWriter) writeAttributes() {
 			operands = append(operands, xmldoc.Attr{Name: a.Name})
 		}
 	}
-	for _, a := range w.printable(w.name(), w.elem) {
+	for _, a := range w.printable(w.Name(), w.elem) {
 		if preset.elem.Get(a.Name) == a.Value {
 			continue
 		}
@@ -211,7 +211,7 @@ func (w *commandWriter) optionsFor(a xmldoc.Attr) []Setting {
 	case resource.AttrCompareExclude:
 		settings = []Setting{{"compare-exclude", a.Value}}
 	case resource.AttrDepend:
-		settings = []Setting{{a.Name, strings.Join(w.info().DependsOn, ",")}}
+		settings = []Setting{{a.Name, strings.Join(w.Info().DependsOn, ",")}}
 	}
 	if made, ok := w.try(settings); !ok || made.elem.Get(a.Name) != a.Value {
 		return nil
@@ -274,9 +274,9 @@ func (w *commandWriter) writeResources() {
 
 // parts returns the resources as one list, each with the attributes that options can give it.
 func (w *commandWriter) parts() (all []*xmldoc.Element) {
-	for _, use := range w.uses() {
+	for _, use := range w.Uses() {
 		id, e, attrs := use.Name+":"+nameOf(use), xmldoc.NewElement(use.Name), []xmldoc.Attr(nil)
-		shared := w.resolve(use)
+		shared := w.Resolve(use)
 		switch {
 		case shared == use:
 			attrs = w.printable(id, use)
@@ -306,7 +306,7 @@ func (w *commandWriter) parts() (all []*xmldoc.Element) {
 		all = append(all, e)
 	}
 	if w.elem.Child("action") != nil {
-		w.notef("left out: the <action> settings of %s", w.name())
+		w.notef("left out: the <action> settings of %s", w.Name())
 	}
 	return all
 }
@@ -377,10 +377,10 @@ func (w *commandWriter) shortForm(parts []*xmldoc.Element) (settings []Setting) 
 		return nil
 	}
 	made, ok := w.try(settings)
-	if !ok || len(made.uses()) != len(parts) {
+	if !ok || len(made.Uses()) != len(parts) {
 		return nil
 	}
-	for i, got := range made.uses() {
+	for i, got := range made.Uses() {
 		want := parts[i]
 		_, key := shortOption(want)
 		wrong := []xmldoc.Attr{{Name: key, Value: want.Get(key)}}
@@ -403,7 +403,7 @@ func (w *commandWriter) shortForm(parts []*xmldoc.Element) (settings []Setting) 
 // makes reports whether some settings give exactly these resources, in the same order of start.
 func (w *commandWriter) makes(settings []Setting, parts []*xmldoc.Element) bool {
 	made, ok := w.try(settings)
-	return ok && slices.EqualFunc(inStartOrder(made.uses()), inStartOrder(parts), func(a, b *xmldoc.Element) bool {
+	return ok && slices.EqualFunc(inStartOrder(made.Uses()), inStartOrder(parts), func(a, b *xmldoc.Element) bool {
 		differs := func(x xmldoc.Attr) bool { return a.Get(x.Name) != b.Get(x.Name) }
 		return a.Name == b.Name && !slices.ContainsFunc(slices.Concat(a.Attrs, b.Attrs), differs)
 	})

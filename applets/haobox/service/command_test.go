@@ -75,8 +75,8 @@ func someSettings(t *rapid.T) (all []Setting) {
 }
 
 // meaning returns all that a definition says, with the resources in the order of their start.
-func meaning(d definition) (lines []string) {
-	for _, e := range append([]*xmldoc.Element{d.elem, d.elem.Child("healthcheck")}, inStartOrder(d.uses())...) {
+func meaning(d Definition) (lines []string) {
+	for _, e := range append([]*xmldoc.Element{d.elem, d.elem.Child("healthcheck")}, inStartOrder(d.Uses())...) {
 		if e == nil {
 			continue
 		}
@@ -86,7 +86,7 @@ func meaning(d definition) (lines []string) {
 		}
 		lines = append(lines, e.Name+" "+strings.Join(slices.Sorted(slices.Values(words)), " "))
 	}
-	info := d.info()
+	info := d.Info()
 	return append(lines, fmt.Sprint(info.Prefers, info.Only, info.Stays))
 }
 
@@ -97,8 +97,8 @@ func TestCommand_MakesTheSameService(t *testing.T) {
 		`<service name="other"><systemd name="u1" unit="w"/></service>`
 	rapidtest.Check(t, func(t *rapid.T) {
 		d, blank := new(Spec).create(documentWith(t, others), "shop"), documentWith(t, others)
-		for commands := rapid.IntRange(1, 4).Draw(t, "commands"); commands > 0 || len(d.uses()) == 0; commands-- {
-			next, _ := find(d.doc.Clone(), "shop")
+		for commands := rapid.IntRange(1, 4).Draw(t, "commands"); commands > 0 || len(d.Uses()) == 0; commands-- {
+			next, _ := Find(d.doc.Clone(), "shop")
 			if spec, err := parseSpec(someSettings(t)); err == nil && spec.edit(next) == nil {
 				d = next
 			}
@@ -109,7 +109,7 @@ func TestCommand_MakesTheSameService(t *testing.T) {
 		}
 		spec, err := parseSpec(throughShell(t, command.Script()))
 		if err == nil {
-			err = spec.add(blank, "shop")
+			err = spec.AddTo(blank, "shop")
 		}
 		if err != nil {
 			t.Fatalf("%s: %v", command.Line, err)
@@ -166,7 +166,7 @@ func TestCommand(t *testing.T) {
 		"a virtual machine": {`<vm name="shop"/>`,
 			`"haobox service add" cannot make vm:shop; "haobox config show" prints its definition`},
 	} {
-		d, _ := find(documentWith(t, c.rm), "shop")
+		d, _ := Find(documentWith(t, c.rm), "shop")
 		command, err := d.command()
 		got := command.Script()
 		if err != nil {

@@ -16,13 +16,13 @@ import (
 
 // consequences returns the sentences about an edit of a service that interrupts some services, given by their full
 // names.
-func consequences(st *api.Status, before, after definition, interrupted []string) []string {
+func consequences(st *api.Status, before, after Definition, interrupted []string) []string {
 	return slices.Concat(losses(before, after), leftWaiting(st, after, interrupted), outageLength(st, interrupted))
 }
 
 // losses names the settings and the data that a service no longer has after an edit.
-func losses(before, after definition) (lines []string) {
-	was, is := before.info(), after.info()
+func losses(before, after Definition) (lines []string) {
+	was, is := before.Info(), after.Info()
 	hasCheck := func(x Info) bool { return x.HealthCheck["url"] != "" || x.HealthCheck["command"] != "" }
 	if hasCheck(was) && !hasCheck(is) {
 		lines = append(lines, "this removes the health check of "+was.Name)
@@ -32,8 +32,8 @@ func losses(before, after definition) (lines []string) {
 			lines = append(lines, fmt.Sprintf("this ends the dependency of %s on %s", was.Name, name))
 		}
 	}
-	for _, use := range before.uses("fs", "clusterfs") {
-		e := before.resolve(use)
+	for _, use := range before.Uses("fs", "clusterfs") {
+		e := before.Resolve(use)
 		stays := slices.ContainsFunc(is.Resources, func(r Resource) bool {
 			return r.Attributes["device"] == e.Get("device") && r.Attributes["mountpoint"] == e.Get("mountpoint")
 		})
@@ -46,7 +46,7 @@ func losses(before, after definition) (lines []string) {
 }
 
 // leftWaiting names the services that the cluster does not stop, although one that they depend on is interrupted.
-func leftWaiting(st *api.Status, d definition, interrupted []string) (lines []string) {
+func leftWaiting(st *api.Status, d Definition, interrupted []string) (lines []string) {
 	set := resource.Outline(d.doc.Root)
 	for _, top := range set.Tree {
 		s := st.Summary(top.ID())
@@ -56,7 +56,7 @@ func leftWaiting(st *api.Status, d definition, interrupted []string) (lines []st
 		for _, id := range set.Relations(top).Depend {
 			if slices.Contains(interrupted, id) {
 				lines = append(lines, fmt.Sprintf("%s keeps running, but depends on %s, which is interrupted",
-					shortName(top.ID()), shortName(id)))
+					ShortName(top.ID()), ShortName(id)))
 			}
 		}
 	}
@@ -71,14 +71,14 @@ func outageLength(st *api.Status, interrupted []string) (lines []string) {
 	for _, id := range interrupted {
 		s := st.Summary(id)
 		if s == nil || s.StopSeconds == 0 || s.StartSeconds == 0 {
-			unknown = append(unknown, shortName(id))
+			unknown = append(unknown, ShortName(id))
 			continue
 		}
 		stop := time.Duration(s.StopSeconds) * time.Second
 		start := time.Duration(max(s.StartSeconds, s.Health.StartSeconds)) * time.Second
 		total += stop + start
 		known = append(known, fmt.Sprintf("%s last took %s to stop and %s to start",
-			shortName(id), phrase.Duration(stop), phrase.Duration(start)))
+			ShortName(id), phrase.Duration(stop), phrase.Duration(start)))
 	}
 	switch {
 	case unknown != nil:

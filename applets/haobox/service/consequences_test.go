@@ -37,8 +37,8 @@ func TestConsequences(t *testing.T) {
 			nil, []string{"this removes the health check of shop", "this ends the dependency of shop on db",
 				"the present files of /a stay on /dev/a, but are no longer mounted"}},
 	} {
-		before, _ := find(documentWith(t, others+shop), "shop")
-		after, _ := find(documentWith(t, others+c.after), "shop")
+		before, _ := Find(documentWith(t, others+shop), "shop")
+		after, _ := Find(documentWith(t, others+c.after), "shop")
 		if diff := cmp.Diff(c.want, consequences(st, before, after, c.interrupted)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", name, diff)
 		}

@@ -36,15 +36,15 @@ const (
 	quietTime = 2 * time.Second
 )
 
-// anyNode leaves the choice of the node to the cluster.
-const anyNode cluster.NodeID = 0
+// AnyNode leaves the choice of the node to the cluster.
+const AnyNode cluster.NodeID = 0
 
 // These constants name the boolean arguments of this package's functions.
 const (
-	// withStart and withoutStart say whether an action includes the start of a service.
-	withStart, withoutStart = true, false
-	// didChange and noChange become Result.Changed.
-	didChange, noChange = true, false
+	// WithStart and WithoutStart say whether an action includes the start of a service.
+	WithStart, WithoutStart = true, false
+	// DidChange and NoChange become Result.Changed.
+	DidChange, NoChange = true, false
 )
 
 // Operator acts on the services of a cluster for a person.
@@ -118,19 +118,21 @@ type Offer struct {
 	Repeat bool `json:"repeat,omitempty"`
 }
 
-func shortName(id string) string { return strings.TrimPrefix(id, "service:") }
+// ShortName returns the name of a service as people write it.
+func ShortName(id string) string { return strings.TrimPrefix(id, "service:") }
 
 func resultOf(s *api.Service, changed bool) Result {
 	return Result{
-		Name: shortName(s.Name), Changed: changed, State: s.State.String(), Node: s.OwnerName,
+		Name: ShortName(s.Name), Changed: changed, State: s.State.String(), Node: s.OwnerName,
 		Unhealthy: s.Unhealthy(),
 	}
 }
 
-func (o Operator) daemons() api.Client { return api.NewClient(o.Cluster.Env.FS) }
+// Daemons returns the client of the daemons of this node.
+func (o Operator) Daemons() api.Client { return api.NewClient(o.Cluster.Env.FS) }
 
-// status returns the state of a cluster that can act.
-func (o Operator) status(ctx context.Context) (*api.Status, error) {
+// Status returns the state of a cluster that can act.
+func (o Operator) Status(ctx context.Context) (*api.Status, error) {
 	st, err := o.Cluster.Status(ctx)
 	if err == nil && !st.Quorate {
 		err = errors.New(`the cluster has no quorum; "haobox status" says which nodes are missing`)
@@ -138,9 +140,9 @@ func (o Operator) status(ctx context.Context) (*api.Status, error) {
 	return st, err
 }
 
-// serviceStatus returns the state of a service.
-func (o Operator) serviceStatus(ctx context.Context, name string) (*api.Status, *api.Service, error) {
-	st, err := o.status(ctx)
+// ServiceStatus returns the state of a service.
+func (o Operator) ServiceStatus(ctx context.Context, name string) (*api.Status, *api.Service, error) {
+	st, err := o.Status(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -149,32 +151,32 @@ func (o Operator) serviceStatus(ctx context.Context, name string) (*api.Status, 
 	}
 	var names []string
 	for _, s := range st.Services {
-		names = append(names, shortName(s.Name))
+		names = append(names, ShortName(s.Name))
 	}
 	return nil, nil, unknownService(name, names)
 }
 
-// hindrance returns why the cluster would not act on a service now, or nil. s may be nil. starts says that the
+// Hindrance returns why the cluster would not act on a service now, or nil. s may be nil. starts says that the
 // action includes a start.
-func hindrance(st *api.Status, s *api.Service, starts bool) error {
+func Hindrance(st *api.Status, s *api.Service, starts bool) error {
 	switch {
 	case !st.MaintenanceUntil.IsZero():
 		return errors.New("the cluster is in maintenance mode, and neither starts nor stops services; " +
 			`run "haobox cluster maintenance off" first`)
 	case s != nil && s.Flags&api.FlagFrozen != 0:
 		return fmt.Errorf(`%s is frozen; run "haobox service thaw %s" first`,
-			shortName(s.Name), shell.Word(shortName(s.Name)))
+			ShortName(s.Name), shell.Word(ShortName(s.Name)))
 	case starts && st.Locked:
 		return errors.New(`services are locked, so none can start; "haobox cluster start" unlocks them`)
 	}
 	return nil
 }
 
-// lookToAct is serviceStatus, but fails if the cluster would not act on the service now (see hindrance).
-func (o Operator) lookToAct(ctx context.Context, name string, starts bool) (*api.Status, *api.Service, error) {
-	st, s, err := o.serviceStatus(ctx, name)
+// LookToAct is ServiceStatus, but fails if the cluster would not act on the service now (see Hindrance).
+func (o Operator) LookToAct(ctx context.Context, name string, starts bool) (*api.Status, *api.Service, error) {
+	st, s, err := o.ServiceStatus(ctx, name)
 	if err == nil {
-		err = hindrance(st, s, starts)
+		err = Hindrance(st, s, starts)
 	}
 	return st, s, err
 }
@@ -182,9 +184,10 @@ func (o Operator) lookToAct(ctx context.Context, name string, starts bool) (*api
 // errStillBusy means that a wait has reached its limit. The cluster goes on with its work.
 var errStillBusy = errors.New("the cluster is still working on it")
 
-func (o Operator) timedOut(id, what string) error {
+// TimedOut returns the error of a wait that has reached its limit. what says how the service is.
+func (o Operator) TimedOut(id, what string) error {
 	return fmt.Errorf(`after %v, %s %s; %w: see "haobox why %s", or use a longer --wait`,
-		phrase.Duration(o.Wait), shortName(id), what, errStillBusy, shell.Word(shortName(id)))
+		phrase.Duration(o.Wait), ShortName(id), what, errStillBusy, shell.Word(ShortName(id)))
 }
 
 // request sends a request to rgmanager, and returns nil if rgmanager has carried it out. It repeats the request for up
@@ -200,7 +203,7 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 		a, err := o.send(limited, r)
 		if err == nil && isTooEarly(a) {
 			if a.Code != reported {
-				o.Progress(fmt.Sprintf("waiting until the cluster can act on %s (%s)", shortName(r.Service), a.Text))
+				o.Progress(fmt.Sprintf("waiting until the cluster can act on %s (%s)", ShortName(r.Service), a.Text))
 			}
 			reported = a.Code
 			err = o.Clock.Sleep(limited, repeatPause)
@@ -211,12 +214,12 @@ func (o Operator) request(ctx context.Context, r api.Request) error {
 		cutShort := limited.Err() != nil || ctx.Err() != nil // The time is up, or the user has interrupted the wait.
 		switch {
 		case err != nil && cutShort:
-			return o.gaveUp(ctx, r.Service, "has not finished")
+			return o.GaveUp(ctx, r.Service, "has not finished")
 		case err != nil:
 			return err
 		case a.Code == api.ResultFail && a.Reason == api.ReasonOwnerGone:
 			// The service's node left during the request. Wait for the recovery, and then send the request again.
-			_, err = o.settle(ctx, r.Service)
+			_, err = o.Settle(ctx, r.Service)
 			if err != nil || slices.Contains([]string{"relocate", "migrate", "restart"}, r.Action) {
 				return err // These actions must not be done twice. The caller checks their result.
 			}
@@ -236,7 +239,7 @@ func isTooEarly(a api.Answer) bool {
 func (o Operator) conclude(ctx context.Context, r api.Request, a api.Answer) error {
 	switch {
 	case a.Code == api.ResultWarning && r.Force:
-		o.Progress(fmt.Sprintf("warning: %s could not be stopped: %s", shortName(r.Service), cmp.Or(a.Reason, a.Text)))
+		o.Progress(fmt.Sprintf("warning: %s could not be stopped: %s", ShortName(r.Service), cmp.Or(a.Reason, a.Text)))
 	case a.Code != api.ResultOK && a.Code != api.ResultAlreadyRunning:
 		return o.refusal(ctx, r, a)
 	}
@@ -254,13 +257,13 @@ func (o Operator) send(ctx context.Context, r api.Request) (api.Answer, error) {
 	defer cancel()
 	narrator.Go(func() {
 		for told := ""; o.Clock.Sleep(ctx, quietTime) == nil; {
-			_, s, err := o.serviceStatus(ctx, r.Service)
+			_, s, err := o.ServiceStatus(ctx, r.Service)
 			if err != nil {
 				continue
 			}
 			if s.Unproven() != "" && s.Unproven() != told {
 				told = s.Unproven()
-				o.Progress(shortName(s.Name) + " " + told)
+				o.Progress(ShortName(s.Name) + " " + told)
 			}
 		}
 	})
@@ -272,47 +275,47 @@ func (o Operator) send(ctx context.Context, r api.Request) (api.Answer, error) {
 func (o Operator) refusal(ctx context.Context, r api.Request, a api.Answer) error {
 	// rgmanager words its advice for clusvcadm, but this command has the same option.
 	why := strings.Replace(cmp.Or(a.Reason, a.Text), "clusvcadm --force", "--force", 1)
-	_, s, err := o.serviceStatus(ctx, r.Service)
+	_, s, err := o.ServiceStatus(ctx, r.Service)
 	if err != nil {
-		return fmt.Errorf("%s %s: %s", r.Action, shortName(r.Service), why)
+		return fmt.Errorf("%s %s: %s", r.Action, ShortName(r.Service), why)
 	}
 	// A service is restored if its move has failed, and rgmanager has left it on its old node or brought it back.
 	restored := s.State == api.ServiceStarted && a.Code == api.ResultRestored
 	blockedByFailedStop := r.Action == "enable" && a.Code == api.ResultFail && s.StopFailed()
 	ruledOut := a.Code == api.ResultNoNode || a.Code == api.ResultDepend
-	targetRuledOut := r.Target != anyNode && a.Reason != "" && ruledOut
+	targetRuledOut := r.Target != AnyNode && a.Reason != "" && ruledOut
 	switch {
 	case s.Unhealthy() != "" && a.Code == api.ResultFail:
 		return unhealthy(s, a.Reason)
 	case s.Flags&api.FlagPartial != 0 && a.Code == api.ResultFail:
-		return notRunning(s, cmp.Or(a.Reason, s.Reason))
+		return NotRunning(s, cmp.Or(a.Reason, s.Reason))
 	case restored && a.Reason == "":
 		return fmt.Errorf(`%s is still running on %s: no other node can take it; see "haobox why %s"`,
-			shortName(s.Name), s.OwnerName, shell.Word(shortName(s.Name)))
+			ShortName(s.Name), s.OwnerName, shell.Word(ShortName(s.Name)))
 	case restored:
 		return fmt.Errorf(`%s could not move: %s; it was stopped for the attempt, and moved back to %s; `+
-			`see "haobox why %s"`, shortName(s.Name), why, s.OwnerName, shell.Word(shortName(s.Name)))
+			`see "haobox why %s"`, ShortName(s.Name), why, s.OwnerName, shell.Word(ShortName(s.Name)))
 	case s.State == api.ServiceStarted:
-		return fmt.Errorf("%s is still running on %s: %s", shortName(s.Name), s.OwnerName, why)
+		return fmt.Errorf("%s is still running on %s: %s", ShortName(s.Name), s.OwnerName, why)
 	case r.Action == "disable" || r.Action == "stop":
 		return fmt.Errorf("%s could not be stopped, and parts of it may still be running: %s; fix that, "+
 			`and repeat this; if you are sure that no part of it is running, add --force to "haobox service stop"`,
-			shortName(s.Name), cmp.Or(a.Reason, s.Reason, a.Text))
+			ShortName(s.Name), cmp.Or(a.Reason, s.Reason, a.Text))
 	case blockedByFailedStop || targetRuledOut:
-		return fmt.Errorf("%s was not started: %s", shortName(s.Name), why)
+		return fmt.Errorf("%s was not started: %s", ShortName(s.Name), why)
 	}
-	return notRunning(s, cmp.Or(a.Reason, s.Reason, s.Wait.Text, a.Text))
+	return NotRunning(s, cmp.Or(a.Reason, s.Reason, s.Wait.Text, a.Text))
 }
 
-// downError says that a service, or a part of it, does not run, and that the cluster has given up for now.
-type downError struct {
+// DownError says that a service, or a part of it, does not run, and that the cluster has given up for now.
+type DownError struct {
 	name, why string
 	state     api.ServiceState
 	// missing is what a started service runs without, and node is where it runs.
 	missing, node string
 }
 
-func (e *downError) Error() string {
+func (e *DownError) Error() string {
 	if e.missing != "" {
 		return fmt.Sprintf(`%s is running on %s without %s: %s; fix that, then run "haobox service start %s"`,
 			e.name, e.node, e.missing, e.why, shell.Word(e.name))
@@ -321,8 +324,9 @@ func (e *downError) Error() string {
 		e.name, e.state, e.why, shell.Word(e.name))
 }
 
-func notRunning(s *api.Service, why string) error {
-	e := &downError{name: shortName(s.Name), why: cmp.Or(why, `"haobox why" has the reason`), state: s.State}
+// NotRunning returns the DownError of a service.
+func NotRunning(s *api.Service, why string) error {
+	e := &DownError{name: ShortName(s.Name), why: cmp.Or(why, `"haobox why" has the reason`), state: s.State}
 	if s.Flags&api.FlagPartial != 0 {
 		e.missing, e.node = cmp.Or(s.Missing, "a part that has failed"), s.OwnerName
 	}
@@ -332,15 +336,15 @@ func notRunning(s *api.Service, why string) error {
 // unhealthy returns the error about a service that is up and does not serve. reason is rgmanager's, or "".
 func unhealthy(s *api.Service, reason string) error {
 	if !strings.Contains(reason, s.Unhealthy()) {
-		reason = shortName(s.Name) + " " + s.Unhealthy()
+		reason = ShortName(s.Name) + " " + s.Unhealthy()
 	}
-	reason = fmt.Sprintf(`%s; see "haobox why %s"`, reason, shell.Word(shortName(s.Name)))
+	reason = fmt.Sprintf(`%s; see "haobox why %s"`, reason, shell.Word(ShortName(s.Name)))
 	return errors.New(api.WithAnswer(reason, s.Health.Output))
 }
 
-// settle waits until a service is at rest, and returns its state. It does not wait for a health check, which would
+// Settle waits until a service is at rest, and returns its state. It does not wait for a health check, which would
 // hold up the command that fixes it.
-func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
+func (o Operator) Settle(ctx context.Context, id string) (*api.Service, error) {
 	return o.await(ctx, id, func(s *api.Service) string {
 		switch {
 		case s.Wait.For == api.WaitForHealth:
@@ -355,8 +359,8 @@ func (o Operator) settle(ctx context.Context, id string) (*api.Service, error) {
 // await waits while busy says what a service is in the middle of, and returns its state.
 func (o Operator) await(ctx context.Context, id string, busy func(*api.Service) string) (*api.Service, error) {
 	what := ""
-	for waited := range o.poll(ctx) {
-		_, s, err := o.serviceStatus(ctx, id)
+	for waited := range o.Poll(ctx) {
+		_, s, err := o.ServiceStatus(ctx, id)
 		if err != nil {
 			return nil, err
 		}
@@ -364,44 +368,44 @@ func (o Operator) await(ctx context.Context, id string, busy func(*api.Service) 
 			return s, nil
 		}
 		if busy(s) != what && waited < o.Wait {
-			o.Progress(shortName(id) + " " + busy(s))
+			o.Progress(ShortName(id) + " " + busy(s))
 		}
 		what = busy(s)
 	}
-	return nil, o.gaveUp(ctx, id, what)
+	return nil, o.GaveUp(ctx, id, what)
 }
 
-// poll is the loop of each wait for a service.
-func (o Operator) poll(ctx context.Context) iter.Seq[time.Duration] {
+// Poll is the loop of each wait for a service.
+func (o Operator) Poll(ctx context.Context) iter.Seq[time.Duration] {
 	return platform.Poll(ctx, o.Clock, lookPause, o.Wait)
 }
 
-// gaveUp returns the error of a poll that has ended. what says how the service is.
-func (o Operator) gaveUp(ctx context.Context, id, what string) error {
+// GaveUp returns the error of a poll that has ended. what says how the service is.
+func (o Operator) GaveUp(ctx context.Context, id, what string) error {
 	if ctx.Err() != nil {
-		return fmt.Errorf("interrupted while %s %s; %w", shortName(id), what, errStillBusy)
+		return fmt.Errorf("interrupted while %s %s; %w", ShortName(id), what, errStillBusy)
 	}
-	return o.timedOut(id, what)
+	return o.TimedOut(id, what)
 }
 
-// proveRunning waits until a service is at rest, and fails unless all of it is running and serves. It must be on node,
-// unless that is anyNode. changed becomes Result.Changed.
-func (o Operator) proveRunning(ctx context.Context, id string, node cluster.NodeID, changed bool) (Result, error) {
+// ProveRunning waits until a service is at rest, and fails unless all of it is running and serves. It must be on node,
+// unless that is AnyNode. changed becomes Result.Changed.
+func (o Operator) ProveRunning(ctx context.Context, id string, node cluster.NodeID, changed bool) (Result, error) {
 	s, err := o.proveStarted(ctx, id)
 	switch {
 	case err != nil:
 		return Result{}, err
 	case verify.Check(s).Failed():
 		return Result{}, unhealthy(s, "")
-	case node != anyNode && s.Owner != node:
+	case node != AnyNode && s.Owner != node:
 		return Result{}, fmt.Errorf("%s is running on %s, not on the node that you asked for; "+
 			`"haobox why %s" says why`,
-			shortName(id), s.OwnerName, shell.Word(shortName(id)))
+			ShortName(id), s.OwnerName, shell.Word(ShortName(id)))
 	}
 	return resultOf(s, changed), nil
 }
 
-// proveStarted is proveRunning, but leaves it to the caller what a failing health means.
+// proveStarted is ProveRunning, but leaves it to the caller what a failing health means.
 func (o Operator) proveStarted(ctx context.Context, id string) (*api.Service, error) {
 	s, err := o.await(ctx, id, undecided)
 	if err != nil {
@@ -409,7 +413,7 @@ func (o Operator) proveStarted(ctx context.Context, id string) (*api.Service, er
 	}
 	// These terms excuse its health and the failures so far, so only a service or a part that is down fails.
 	if verify.CheckOn(verify.Terms{Unhealthy: true, Failures: s.Failures}, s).Failed() {
-		return nil, notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
+		return nil, NotRunning(s, cmp.Or(s.Reason, s.Wait.Text))
 	}
 	return s, o.missingInstance(ctx, id)
 }
@@ -422,15 +426,15 @@ func undecided(s *api.Service) string {
 	return ""
 }
 
-// enable has a service started on node, which may be anyNode.
-func (o Operator) enable(ctx context.Context, id string, node cluster.NodeID) error {
-	return o.request(ctx, api.Request{Service: id, Action: "enable", Target: node, ByDomain: node == anyNode})
+// Enable has a service started on node, which may be AnyNode.
+func (o Operator) Enable(ctx context.Context, id string, node cluster.NodeID) error {
+	return o.request(ctx, api.Request{Service: id, Action: "enable", Target: node, ByDomain: node == AnyNode})
 }
 
-// nodeID returns the ID of a node, or anyNode for no name.
+// nodeID returns the ID of a node, or AnyNode for no name.
 func nodeID(st *api.Status, name string) (cluster.NodeID, error) {
 	if name == "" {
-		return anyNode, nil
+		return AnyNode, nil
 	}
 	if n := st.Node(name); n != nil && !n.QDisk {
 		return n.ID, nil
@@ -446,7 +450,7 @@ func nodeID(st *api.Status, name string) (cluster.NodeID, error) {
 
 // Start starts a service, on node unless that is "". It asks before it clears a failed one.
 func (o Operator) Start(ctx context.Context, name, node string) (Result, error) {
-	st, s, err := o.lookToAct(ctx, name, withStart)
+	st, s, err := o.LookToAct(ctx, name, WithStart)
 	if err != nil {
 		return Result{}, err
 	}
@@ -457,15 +461,15 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
-	name = shortName(s.Name)
+	name = ShortName(s.Name)
 	runs, partial := s.Up(), s.Flags&api.FlagPartial != 0
-	elsewhere := target != anyNode && s.Owner != target
+	elsewhere := target != AnyNode && s.Owner != target
 	switch {
 	case runs && elsewhere:
 		err = fmt.Errorf(`%s is running on %s; to move it, run "haobox service move %[4]s %[3]s"`,
 			name, s.OwnerName, node, shell.Word(name))
 	case s.Wait.For == api.WaitForHealth: // Another request would end that wait.
-		return o.proveRunning(ctx, s.Name, target, noChange)
+		return o.ProveRunning(ctx, s.Name, target, NoChange)
 	case runs && partial:
 		o.Progress("starting the part of " + name + " that has failed")
 		err = o.request(ctx, api.Request{Service: s.Name, Action: "convalesce"})
@@ -479,15 +483,15 @@ func (o Operator) Start(ctx context.Context, name, node string) (Result, error) 
 		o.Progress("starting " + name)
 	}
 	// A service that is running already gets the request too. rgmanager's answer then counts as success.
-	if err := o.enable(ctx, s.Name, target); err != nil {
+	if err := o.Enable(ctx, s.Name, target); err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, s.Name, target, !runs || partial)
+	return o.ProveRunning(ctx, s.Name, target, !runs || partial)
 }
 
 // clear repeats a stop that has failed, because rgmanager refuses to start the service until then.
 func (o Operator) clear(ctx context.Context, s *api.Service) error {
-	name := shortName(s.Name)
+	name := ShortName(s.Name)
 	if s.State == api.ServiceFailed {
 		err := o.Confirm(fmt.Sprintf("Warning: %s has failed: %s\nParts of it may still be running on %s, "+
 			"and a second instance can destroy its data.\nStop it there once more, and then start it?",
@@ -514,7 +518,7 @@ func (o Operator) disable(ctx context.Context, id string, force bool) error {
 // ConfirmOthers asks the person for a confirmation if an event of "haobox plan" interrupts other services than those
 // that it is about, or if the cluster cannot tell.
 func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
-	warning := api.WarningOf(api.GetPlan.Call(ctx, o.daemons(), api.PlanRequest{Event: strings.Join(event, " ")}))
+	warning := api.WarningOf(api.GetPlan.Call(ctx, o.Daemons(), api.PlanRequest{Event: strings.Join(event, " ")}))
 	if warning == "" {
 		return nil
 	}
@@ -523,52 +527,52 @@ func (o Operator) ConfirmOthers(ctx context.Context, event ...string) error {
 
 // Stop stops a service, and keeps it stopped until somebody starts it. It asks first if others stop with it.
 func (o Operator) Stop(ctx context.Context, name string) (Result, error) {
-	_, s, err := o.lookToAct(ctx, name, withoutStart)
+	_, s, err := o.LookToAct(ctx, name, WithoutStart)
 	if err == nil {
 		err = o.ConfirmOthers(ctx, "disable", s.Name)
 	}
 	if err != nil {
 		return Result{}, err
 	}
-	return o.stop(ctx, name)
+	return o.StopNow(ctx, name)
 }
 
-// stop is Stop for a caller that has asked its own question.
-func (o Operator) stop(ctx context.Context, name string) (Result, error) {
-	_, s, err := o.lookToAct(ctx, name, withoutStart)
+// StopNow is Stop for a caller that has asked its own question.
+func (o Operator) StopNow(ctx context.Context, name string) (Result, error) {
+	_, s, err := o.LookToAct(ctx, name, WithoutStart)
 	if err != nil {
 		return Result{}, err
 	}
 	if s.OwnerName != "" {
-		o.Progress(fmt.Sprintf("stopping %s on %s", shortName(s.Name), s.OwnerName))
+		o.Progress(fmt.Sprintf("stopping %s on %s", ShortName(s.Name), s.OwnerName))
 	}
 	if err := o.disable(ctx, s.Name, o.Options.Force); err != nil {
 		return Result{}, err
 	}
 	// A service that is no longer in cluster.conf stays in the status only while its stop has failed.
-	if st, err := o.status(ctx); err == nil && st.Summary(s.Name) == nil {
-		return Result{Name: shortName(s.Name), Changed: true, State: "removed"}, nil
+	if st, err := o.Status(ctx); err == nil && st.Summary(s.Name) == nil {
+		return Result{Name: ShortName(s.Name), Changed: true, State: "removed"}, nil
 	}
-	after, err := o.settle(ctx, s.Name)
+	after, err := o.Settle(ctx, s.Name)
 	if err != nil {
 		return Result{}, err
 	}
 	if after.State != api.ServiceDisabled {
 		return Result{}, fmt.Errorf(`%s is %v again; "haobox why %s" says why`,
-			shortName(s.Name), after.State, shell.Word(shortName(s.Name)))
+			ShortName(s.Name), after.State, shell.Word(ShortName(s.Name)))
 	}
 	return resultOf(after, s.State != api.ServiceDisabled || s.StopFailed()), nil
 }
 
-// lookRunning is lookToAct for a service that has to run.
-func (o Operator) lookRunning(ctx context.Context, name string) (*api.Status, *api.Service, error) {
-	st, s, err := o.lookToAct(ctx, name, withStart)
+// LookRunning is LookToAct for a service that has to run.
+func (o Operator) LookRunning(ctx context.Context, name string) (*api.Status, *api.Service, error) {
+	st, s, err := o.LookToAct(ctx, name, WithStart)
 	if err == nil {
-		s, err = o.settle(ctx, s.Name)
+		s, err = o.Settle(ctx, s.Name)
 	}
 	if err == nil && !s.Up() {
 		err = fmt.Errorf(`%s is %v; run "haobox service start %s"`,
-			shortName(s.Name), s.State, shell.Word(shortName(s.Name)))
+			ShortName(s.Name), s.State, shell.Word(ShortName(s.Name)))
 	}
 	return st, s, err
 }
@@ -576,7 +580,7 @@ func (o Operator) lookRunning(ctx context.Context, name string) (*api.Status, *a
 // Restart stops a service and starts it again, on the same node if that works. It asks first if that interrupts
 // others.
 func (o Operator) Restart(ctx context.Context, name string) (Result, error) {
-	_, s, err := o.lookRunning(ctx, name)
+	_, s, err := o.LookRunning(ctx, name)
 	if err == nil {
 		err = o.ConfirmOthers(ctx, "restart", s.Name)
 	}
@@ -591,7 +595,7 @@ func (o Operator) Restart(ctx context.Context, name string) (Result, error) {
 
 // restartNow is Restart without the question.
 func (o Operator) restartNow(ctx context.Context, name string) (Result, error) {
-	st, s, err := o.lookRunning(ctx, name)
+	st, s, err := o.LookRunning(ctx, name)
 	if err != nil {
 		return Result{}, err
 	}
@@ -603,17 +607,17 @@ func (o Operator) restartNow(ctx context.Context, name string) (Result, error) {
 
 // restartOne restarts an ordinary service, or one instance of a clone.
 func (o Operator) restartOne(ctx context.Context, s *api.Service) (Result, error) {
-	o.Progress(fmt.Sprintf("restarting %s on %s", shortName(s.Name), s.OwnerName))
+	o.Progress(fmt.Sprintf("restarting %s on %s", ShortName(s.Name), s.OwnerName))
 	if err := o.request(ctx, api.Request{Service: s.Name, Action: "restart", Force: o.Options.Force}); err != nil {
 		return Result{}, err
 	}
-	return o.proveRunning(ctx, s.Name, anyNode, didChange)
+	return o.ProveRunning(ctx, s.Name, AnyNode, DidChange)
 }
 
 // Move brings a service to a node, or to the best other one if node is "". A virtual machine migrates to a node that
 // is named. It asks first if that interrupts other services. If it no longer serves there, rgmanager moves it back.
 func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
-	st, s, err := o.lookRunning(ctx, name)
+	st, s, err := o.LookRunning(ctx, name)
 	if err == nil {
 		err = refuseMove(st, s)
 	}
@@ -621,13 +625,13 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 		return Result{}, err
 	}
 	if node != "" && node == s.OwnerName {
-		return o.proveRunning(ctx, s.Name, s.Owner, noChange)
+		return o.ProveRunning(ctx, s.Name, s.Owner, NoChange)
 	}
 	r := api.Request{Service: s.Name, Action: "relocate", Force: o.Options.Force}
 	if r.Target, err = nodeID(st, node); err != nil {
 		return Result{}, err
 	}
-	migrates := strings.HasPrefix(s.Name, "vm:") && r.Target != anyNode && !o.NoMigration
+	migrates := strings.HasPrefix(s.Name, "vm:") && r.Target != AnyNode && !o.NoMigration
 	if migrates {
 		r.Action = "migrate"
 	}
@@ -635,11 +639,11 @@ func (o Operator) Move(ctx context.Context, name, node string) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	o.Progress(fmt.Sprintf("moving %s from %s to %s", shortName(s.Name), s.OwnerName, cmp.Or(node, "another node")))
+	o.Progress(fmt.Sprintf("moving %s from %s to %s", ShortName(s.Name), s.OwnerName, cmp.Or(node, "another node")))
 	if err := o.request(ctx, r); err != nil {
 		return Result{}, err
 	}
-	result, err := o.proveRunning(ctx, s.Name, r.Target, didChange)
+	result, err := o.ProveRunning(ctx, s.Name, r.Target, DidChange)
 	if err == nil && result.Node == s.OwnerName {
 		err = fmt.Errorf(`%s is on %s again; "haobox why %s" says why`,
 			result.Name, result.Node, shell.Word(result.Name))

@@ -23,11 +23,11 @@ func (o Operator) removeWithData(ctx context.Context, r *removal, heir string) e
 		return fmt.Errorf("--data-to: %w", err)
 	}
 	s := r.status.Summary(r.id)
-	if err := hindrance(r.status, s, withoutStart); err != nil {
+	if err := Hindrance(r.status, s, WithoutStart); err != nil {
 		return err
 	}
 	if s == nil || !s.Up() && !appdata.IsAtRest(s) {
-		return fmt.Errorf(`%s is neither running nor cleanly stopped; see "haobox status"`, shortName(r.id))
+		return fmt.Errorf(`%s is neither running nor cleanly stopped; see "haobox status"`, ShortName(r.id))
 	}
 	d, err := appdata.PlanDeparture(ctx, o.Cluster.Env, config.Decode(r.before.doc), r.id, heir)
 	if err != nil {
@@ -42,16 +42,16 @@ func (o Operator) removeWithData(ctx context.Context, r *removal, heir string) e
 		r.change.Interruptions = plan
 		return nil
 	}
-	if err := o.Confirm(fmt.Sprintf("Take %s out of the cluster?", shortName(r.id)), plan...); err != nil {
+	if err := o.Confirm(fmt.Sprintf("Take %s out of the cluster?", ShortName(r.id)), plan...); err != nil {
 		return err
 	}
 	lasting := context.WithoutCancel(ctx)
 	err = o.bringDataTo(ctx, d, s, heir)
 	if err != nil {
 		err = fmt.Errorf("bring the data to %s: %w; %s stays in the cluster, and its disks are unchanged",
-			heir, err, shortName(r.id))
+			heir, err, ShortName(r.id))
 	} else {
-		r.change, err = o.change(lasting, new(Spec), applyChange, r.edit)
+		r.change, err = o.Change(lasting, new(Spec), ApplyChange, r.edit)
 	}
 	if err != nil {
 		err = o.startAgain(lasting, r.status, r.ids, err)
@@ -66,7 +66,7 @@ func (o Operator) removeWithData(ctx context.Context, r *removal, heir string) e
 func (o Operator) bringDataTo(ctx context.Context, d *appdata.Departure, s *api.Service, heir string) error {
 	// Unlike a disabled service, a stopped one starts again when a node is lost, even if that is this node.
 	if s.Up() {
-		o.Progress(fmt.Sprintf("stopping %s on %s", shortName(s.Name), s.OwnerName))
+		o.Progress(fmt.Sprintf("stopping %s on %s", ShortName(s.Name), s.OwnerName))
 		if err := o.request(ctx, api.Request{Service: s.Name, Action: "stop"}); err != nil {
 			return err
 		}
@@ -75,7 +75,7 @@ func (o Operator) bringDataTo(ctx context.Context, d *appdata.Departure, s *api.
 		return err
 	}
 	o.Options.Force = false // A copy is worthless unless the service has really stopped.
-	if _, err := o.stop(ctx, s.Name); err != nil {
+	if _, err := o.StopNow(ctx, s.Name); err != nil {
 		return err
 	}
 	notes, err := d.Install(context.WithoutCancel(ctx))
@@ -87,7 +87,7 @@ func (o Operator) bringDataTo(ctx context.Context, d *appdata.Departure, s *api.
 
 // departurePlan says what stops and for how long, where the data goes, and what will be gone.
 func (r *removal) departurePlan(d *appdata.Departure, s *api.Service, heir string) (plan []string) {
-	name := shortName(r.id)
+	name := ShortName(r.id)
 	if s.Up() {
 		what := name
 		if d.Units != nil {
@@ -104,8 +104,8 @@ func (r *removal) departurePlan(d *appdata.Departure, s *api.Service, heir strin
 		plan = append(plan, fmt.Sprintf("%s will then run only on %s, and be disabled on the other nodes",
 			phrase.Names(d.Units), heir))
 	}
-	for _, use := range r.before.uses() {
-		e := r.before.resolve(use)
+	for _, use := range r.before.Uses() {
+		e := r.before.Resolve(use)
 		switch {
 		case e.Name == "ip":
 			plan = append(plan, fmt.Sprintf("the address %s will be gone; clients must use one of %s", keyOf(e), heir))

@@ -44,7 +44,7 @@ func (s *Spec) CompareExclude(word string) error {
 func (s *Spec) AcceptDifferences(on bool) { s.intended.accept = on }
 
 // editExclusions adds to compare_exclude. It leaves a list alone that has the patterns already.
-func (s *Spec) editExclusions(d definition) {
+func (s *Spec) editExclusions(d Definition) {
 	for _, pattern := range s.intended.exclude {
 		if have := resource.Outline(d.doc.Root).At(d.elem).Exclusions(); !slices.Contains(have, pattern) {
 			d.elem.SetAttr(resource.AttrCompareExclude, strings.Join(append(have, pattern), ","))
@@ -74,15 +74,15 @@ func (o Operator) acceptDifferences(ctx context.Context, s *Spec) error {
 }
 
 // findDifferences has the nodes of a service compared, and names each difference that is about to be accepted.
-func (o Operator) findDifferences(ctx context.Context, d definition) (api.PreflightResult, error) {
-	found, err := api.Preflight.Call(ctx, o.daemons(),
-		api.PreflightRequest{Config: string(d.doc.Bytes()), Compare: d.id()})
+func (o Operator) findDifferences(ctx context.Context, d Definition) (api.PreflightResult, error) {
+	found, err := api.Preflight.Call(ctx, o.Daemons(),
+		api.PreflightRequest{Config: string(d.doc.Bytes()), Compare: d.ID()})
 	if err != nil {
 		return found, fmt.Errorf("compare the nodes: %w", err)
 	}
 	if len(found.Fingerprints) > maxAccepted {
 		return found, fmt.Errorf("%s has too many differences to accept one by one; "+
-			"leave out their directories with --compare-exclude DIRECTORY", d.name())
+			"leave out their directories with --compare-exclude DIRECTORY", d.Name())
 	}
 	for _, text := range found.Warnings {
 		o.Progress("accepting that " + text)

@@ -21,29 +21,29 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
-// definition is a service or virtual machine in a document.
-type definition struct {
+// Definition is a service or virtual machine in a document.
+type Definition struct {
 	doc  *xmldoc.Document
 	elem *xmldoc.Element
 }
 
-// definitions returns all services and virtual machines of a document.
-func definitions(doc *xmldoc.Document) (all []definition) {
+// Definitions returns all services and virtual machines of a document.
+func Definitions(doc *xmldoc.Document) (all []Definition) {
 	for _, e := range doc.Root.Child("rm").Elements() {
 		if e.Name == "service" || e.Name == "vm" {
-			all = append(all, definition{doc, e})
+			all = append(all, Definition{doc, e})
 		}
 	}
 	return all
 }
 
-// find returns the service with a name, which may lack its type.
-func find(doc *xmldoc.Document, name string) (definition, error) {
+// Find returns the service with a name, which may lack its type.
+func Find(doc *xmldoc.Document, name string) (Definition, error) {
 	var names []string
-	byID := map[string]definition{}
-	for _, d := range definitions(doc) {
-		names = append(names, d.name())
-		byID[d.id()] = d
+	byID := map[string]Definition{}
+	for _, d := range Definitions(doc) {
+		names = append(names, d.Name())
+		byID[d.ID()] = d
 	}
 	d, found := byID[config.FullName(name, func(id string) bool { return byID[id].elem != nil })]
 	if !found {
@@ -57,11 +57,13 @@ func unknownService(name string, names []string) error {
 		cmp.Or(suggest.Hint(name, names), `; "haobox service list" shows them`))
 }
 
-func (d definition) name() string { return nameOf(d.elem) }
+// Name returns the name without the type.
+func (d Definition) Name() string { return nameOf(d.elem) }
 
-func (d definition) id() string { return d.elem.Name + ":" + d.name() }
+// ID returns the name with the type, such as "service:web".
+func (d Definition) ID() string { return d.elem.Name + ":" + d.Name() }
 
-func (d definition) rm() *xmldoc.Element { return d.elem.Parent }
+func (d Definition) rm() *xmldoc.Element { return d.elem.Parent }
 
 // primaryOf returns the attribute that names the resources of a type.
 func primaryOf(kind string) string {
@@ -84,8 +86,8 @@ func keyOf(e *xmldoc.Element) string {
 		strings.TrimSuffix(e.Get("unit"), ".service"), e.Get("file"))
 }
 
-// uses returns the elements of the resources below the service that have one of some types, or any type.
-func (d definition) uses(kinds ...string) (all []*xmldoc.Element) {
+// Uses returns the elements of the resources below the service that have one of some types, or any type.
+func (d Definition) Uses(kinds ...string) (all []*xmldoc.Element) {
 	d.elem.Walk(func(e *xmldoc.Element) {
 		if e == d.elem || resource.IsSetting(e.Name) {
 			return
@@ -97,8 +99,8 @@ func (d definition) uses(kinds ...string) (all []*xmldoc.Element) {
 	return all
 }
 
-// resolve returns the element with the attributes of a resource: the shared one for a reference.
-func (d definition) resolve(use *xmldoc.Element) *xmldoc.Element {
+// Resolve returns the element with the attributes of a resource: the shared one for a reference.
+func (d Definition) Resolve(use *xmldoc.Element) *xmldoc.Element {
 	for _, shared := range d.rm().Child("resources").ChildrenNamed(use.Name) {
 		if use.Has("ref") && nameOf(shared) == use.Get("ref") {
 			return shared
@@ -108,11 +110,11 @@ func (d definition) resolve(use *xmldoc.Element) *xmldoc.Element {
 }
 
 // otherUser returns another service that refers to the same shared resource, or "".
-func (d definition) otherUser(use *xmldoc.Element) string {
-	for _, other := range definitions(d.doc) {
+func (d Definition) otherUser(use *xmldoc.Element) string {
+	for _, other := range Definitions(d.doc) {
 		same := func(e *xmldoc.Element) bool { return e != use && e.Has("ref") && e.Get("ref") == use.Get("ref") }
-		if slices.ContainsFunc(other.uses(use.Name), same) {
-			return other.name()
+		if slices.ContainsFunc(other.Uses(use.Name), same) {
+			return other.Name()
 		}
 	}
 	return ""
@@ -138,28 +140,28 @@ func setAttrs(e *xmldoc.Element, attrs []xmldoc.Attr) {
 	}
 }
 
-// errExists means that a service has the name already, and is not as a Spec says.
-var errExists = errors.New("already exists, with different settings")
+// ErrExists means that a service has the name already, and is not as a Spec says.
+var ErrExists = errors.New("already exists, with different settings")
 
 // create appends an empty service that fails over if its node cannot stop it. The defaults of cluster.conf are those
 // of RHEL 6, under which it would wait for a person. What the administrator has set in <resource-defaults> counts.
-func (s *Spec) create(doc *xmldoc.Document, name string) definition {
+func (s *Spec) create(doc *xmldoc.Document, name string) Definition {
 	rm := doc.Root.Ensure("rm")
 	e := rm.Append(xmldoc.NewElement("service", "name", name))
 	attrs := []xmldoc.Attr{{Name: resource.AttrHardRecovery, Value: "1"}}
-	if !s.olderMember {
+	if !s.OlderMember {
 		timeout := strconv.Itoa(resource.UsualStopTimeout)
 		attrs = append(attrs, xmldoc.Attr{Name: resource.AttrStopTimeout, Value: timeout})
 	}
 	defaults := rm.Child("resource-defaults").Child("service")
 	setAttrs(e, slices.DeleteFunc(attrs, func(a xmldoc.Attr) bool { return defaults.Has(a.Name) }))
-	return definition{doc, e}
+	return Definition{doc, e}
 }
 
-// add puts a new service into a document. If the service exists, add succeeds only if the Spec changes nothing. It
+// AddTo puts a new service into a document. If the service exists, it succeeds only if the Spec changes nothing. It
 // finds that out by trying the edit, so the caller must discard the document after an error.
-func (s *Spec) add(doc *xmldoc.Document, name string) error {
-	d, err := find(doc, name)
+func (s *Spec) AddTo(doc *xmldoc.Document, name string) error {
+	d, err := Find(doc, name)
 	s.repeated = err == nil
 	if err != nil { // There is no such service yet.
 		return s.edit(s.create(doc, name))
@@ -167,15 +169,15 @@ func (s *Spec) add(doc *xmldoc.Document, name string) error {
 	before := string(doc.Bytes())
 	if s.edit(d) != nil || string(doc.Bytes()) != before {
 		return fmt.Errorf(`%s %w; see "haobox service show %s", and change it with "haobox service set"`,
-			name, errExists, shell.Word(name))
+			name, ErrExists, shell.Word(name))
 	}
 	return nil
 }
 
 // edit makes a service what the Spec says. It also stores d in s.edited, for the checks that follow the edit.
-func (s *Spec) edit(d definition) error {
+func (s *Spec) edit(d Definition) error {
 	if d.elem.Has("ref") {
-		return fmt.Errorf(`%s is defined under <resources>; change it with "haobox config edit"`, d.name())
+		return fmt.Errorf(`%s is defined under <resources>; change it with "haobox config edit"`, d.Name())
 	}
 	for _, word := range s.dropped {
 		if err := d.drop(word); err != nil {
@@ -227,9 +229,9 @@ func (s *Spec) edit(d definition) error {
 
 // replaceable returns the resources of some types that are to become those in wanted, and notes which of them are
 // displaced. With s.adds, it leaves those out instead.
-func (s *Spec) replaceable(d definition, kinds []string, wanted []*xmldoc.Element) (have []*xmldoc.Element) {
-	for _, use := range d.uses(kinds...) {
-		key := keyOf(d.resolve(use))
+func (s *Spec) replaceable(d Definition, kinds []string, wanted []*xmldoc.Element) (have []*xmldoc.Element) {
+	for _, use := range d.Uses(kinds...) {
+		key := keyOf(d.Resolve(use))
 		switch {
 		case slices.ContainsFunc(wanted, func(w *xmldoc.Element) bool { return keyOf(w) == key }):
 			have = append(have, use)
@@ -241,31 +243,31 @@ func (s *Spec) replaceable(d definition, kinds []string, wanted []*xmldoc.Elemen
 }
 
 // refer makes the service use a shared resource, unless it does so already.
-func (d definition) refer(reference *xmldoc.Element) error {
+func (d Definition) refer(reference *xmldoc.Element) error {
 	kind, name := reference.Name, reference.Get("ref")
-	if d.resolve(reference) == reference {
+	if d.Resolve(reference) == reference {
 		return fmt.Errorf("there is no shared resource %s:%s under <resources>", kind, name)
 	}
-	if !slices.ContainsFunc(d.uses(kind), func(use *xmldoc.Element) bool { return use.Get("ref") == name }) {
+	if !slices.ContainsFunc(d.Uses(kind), func(use *xmldoc.Element) bool { return use.Get("ref") == name }) {
 		d.elem.Append(xmldoc.NewElement(kind, "ref", name))
 	}
 	return nil
 }
 
 // editDependencies replaces the services that a service depends on. The validator refuses a cycle.
-func (s *Spec) editDependencies(d definition) error {
+func (s *Spec) editDependencies(d Definition) error {
 	// nil keeps the dependencies, and an empty list ends them.
 	if s.depend == nil {
 		return nil
 	}
 	var ids []string
 	for _, name := range s.depend {
-		other, err := find(d.doc, name)
+		other, err := Find(d.doc, name)
 		if err != nil {
 			return err
 		}
-		if !slices.Contains(ids, other.id()) {
-			ids = append(ids, other.id())
+		if !slices.Contains(ids, other.ID()) {
+			ids = append(ids, other.ID())
 		}
 	}
 	setAttrs(d.elem, []xmldoc.Attr{{Name: resource.AttrDepend, Value: strings.Join(ids, " ")}})
@@ -277,7 +279,7 @@ func (s *Spec) editDependencies(d definition) error {
 
 // pair finds for each wanted resource the existing one that is to become it, or nil. It prefers one with the same key,
 // such as the address, and then takes any that is left of the type. unpaired are the other existing resources.
-func (d definition) pair(have, wanted []*xmldoc.Element) (partners, unpaired []*xmldoc.Element) {
+func (d Definition) pair(have, wanted []*xmldoc.Element) (partners, unpaired []*xmldoc.Element) {
 	partners = make([]*xmldoc.Element, len(wanted))
 	for _, sameKey := range []bool{true, false} {
 		for i, w := range wanted {
@@ -285,7 +287,7 @@ func (d definition) pair(have, wanted []*xmldoc.Element) (partners, unpaired []*
 				if use.Name != w.Name {
 					return false
 				}
-				return !sameKey || keyOf(d.resolve(use)) == keyOf(w)
+				return !sameKey || keyOf(d.Resolve(use)) == keyOf(w)
 			})
 			if partners[i] == nil && at >= 0 {
 				partners[i] = have[at]
@@ -298,7 +300,7 @@ func (d definition) pair(have, wanted []*xmldoc.Element) (partners, unpaired []*
 
 // replace turns the existing resources in have into those in wanted. One that stays keeps its other attributes and
 // its children. It also keeps its name, unless that is the name of a unit which it no longer runs.
-func (d definition) replace(have, wanted []*xmldoc.Element) error {
+func (d Definition) replace(have, wanted []*xmldoc.Element) error {
 	partners, unpaired := d.pair(have, wanted)
 	for _, use := range unpaired {
 		if err := d.removeLeaf(use); err != nil {
@@ -310,7 +312,7 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 			d.appendUse(w)
 			continue
 		}
-		old, attrs := d.resolve(partners[i]), slices.Clone(w.Attrs)
+		old, attrs := d.Resolve(partners[i]), slices.Clone(w.Attrs)
 		if w.Name == "systemd" && keyOf(old) == keyOf(w) {
 			continue // "nginx" is "nginx.service".
 		}
@@ -320,7 +322,7 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 		if w.Name == "fs" && old.Get("device") != w.Get("device") {
 			attrs = append(attrs, xmldoc.Attr{Name: "fstype"}) // The empty value removes the old disk's type.
 		}
-		if err := d.update(partners[i], attrs); err != nil {
+		if err := d.Update(partners[i], attrs); err != nil {
 			return err
 		}
 	}
@@ -330,8 +332,8 @@ func (d definition) replace(have, wanted []*xmldoc.Element) error {
 // change gives one of the service's resources the attributes of e, and returns its use. It chooses among the resources
 // of the type of e: by name if e has one, and otherwise among those that this command has not touched yet. If none
 // fits, it adds e. It fails if several fit, and the key of e (see keyOf) does not tell them apart.
-func (d definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldoc.Element, error) {
-	all := d.uses(e.Name)
+func (d Definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldoc.Element, error) {
+	all := d.Uses(e.Name)
 	matches := slices.DeleteFunc(slices.Clone(all), func(use *xmldoc.Element) bool {
 		if nameOf(e) != "" {
 			return !d.answersTo(use, nameOf(e))
@@ -341,7 +343,7 @@ func (d definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldo
 	// A command that is repeated must find the resources that it has made. An empty value asks for a removal, which
 	// identifies no resource.
 	isAsWanted := func(use *xmldoc.Element) bool {
-		differs := func(a xmldoc.Attr) bool { return a.Value == "" || d.resolve(use).Get(a.Name) != a.Value }
+		differs := func(a xmldoc.Attr) bool { return a.Value == "" || d.Resolve(use).Get(a.Name) != a.Value }
 		return !slices.ContainsFunc(e.Attrs, differs)
 	}
 	if i := slices.IndexFunc(matches, isAsWanted); i >= 0 {
@@ -354,23 +356,23 @@ func (d definition) change(e *xmldoc.Element, touched []*xmldoc.Element) (*xmldo
 	case 0:
 		return d.appendUse(e), nil
 	case 1:
-		return matches[0], d.update(matches[0], e.Attrs)
+		return matches[0], d.Update(matches[0], e.Attrs)
 	}
 	return nil, fmt.Errorf("%s has %d resources of the type %s; say which, such as %[3]s,%s=%s",
-		d.name(), len(all), e.Name, primaryOf(e.Name), nameOf(matches[0]))
+		d.Name(), len(all), e.Name, primaryOf(e.Name), nameOf(matches[0]))
 }
 
 // answersTo reports whether a word is the name of a resource, or its address, mount point, group, unit or file.
-func (d definition) answersTo(use *xmldoc.Element, word string) bool {
+func (d Definition) answersTo(use *xmldoc.Element, word string) bool {
 	if use.Name == "ip" {
 		word, _, _ = strings.Cut(word, "/")
 	}
-	return nameOf(use) == word || keyOf(d.resolve(use)) == strings.TrimSuffix(word, ".service")
+	return nameOf(use) == word || keyOf(d.Resolve(use)) == strings.TrimSuffix(word, ".service")
 }
 
-// update sets attributes of a resource. It refuses to change one that another service shares.
-func (d definition) update(use *xmldoc.Element, attrs []xmldoc.Attr) error {
-	target := d.resolve(use)
+// Update sets attributes of a resource. It refuses to change one that another service shares.
+func (d Definition) Update(use *xmldoc.Element, attrs []xmldoc.Attr) error {
+	target := d.Resolve(use)
 	for _, a := range attrs {
 		// An attribute such as __independent_subtree belongs to the use, and not to a shared definition.
 		if strings.HasPrefix(a.Name, "__") {
@@ -383,7 +385,7 @@ func (d definition) update(use *xmldoc.Element, attrs []xmldoc.Attr) error {
 		other := d.otherUser(use)
 		if target != use && other != "" {
 			return fmt.Errorf(`%s shares %s:%s with %s; change it for both with "haobox config edit"`,
-				d.name(), use.Name, nameOf(use), other)
+				d.Name(), use.Name, nameOf(use), other)
 		}
 		setAttrs(target, []xmldoc.Attr{a})
 		if target != use {
@@ -394,10 +396,10 @@ func (d definition) update(use *xmldoc.Element, attrs []xmldoc.Attr) error {
 }
 
 // appendUse adds a resource to the service, and gives it a free name if it has none.
-func (d definition) appendUse(e *xmldoc.Element) *xmldoc.Element {
+func (d Definition) appendUse(e *xmldoc.Element) *xmldoc.Element {
 	added := xmldoc.NewElement(e.Name)
 	if nameOf(e) == "" && e.Name != "ip" {
-		base := d.name()
+		base := d.Name()
 		if e.Name == "systemd" || e.Name == "script" {
 			base = path.Base(keyOf(e))
 		}
@@ -412,7 +414,7 @@ func (d definition) appendUse(e *xmldoc.Element) *xmldoc.Element {
 }
 
 // freeName returns base, with a number if an element of the type has that name.
-func (d definition) freeName(kind, base string) string {
+func (d Definition) freeName(kind, base string) string {
 	taken := map[string]bool{}
 	d.rm().Walk(func(e *xmldoc.Element) {
 		if e.Name == kind {
@@ -427,15 +429,15 @@ func (d definition) freeName(kind, base string) string {
 }
 
 // drop removes the resources that "TYPE" or "TYPE:NAME" stands for.
-func (d definition) drop(word string) error {
+func (d Definition) drop(word string) error {
 	kind, name, named := strings.Cut(word, ":")
-	all := slices.DeleteFunc(d.uses(kind), func(use *xmldoc.Element) bool { return named && !d.answersTo(use, name) })
+	all := slices.DeleteFunc(d.Uses(kind), func(use *xmldoc.Element) bool { return named && !d.answersTo(use, name) })
 	if len(all) == 0 {
 		var ids []string
-		for _, use := range d.uses() {
+		for _, use := range d.Uses() {
 			ids = append(ids, use.Name+":"+nameOf(use))
 		}
-		return fmt.Errorf("%s has no resource %s; it has %s", d.name(), word, cmp.Or(strings.Join(ids, ", "), "none"))
+		return fmt.Errorf("%s has no resource %s; it has %s", d.Name(), word, cmp.Or(strings.Join(ids, ", "), "none"))
 	}
 	for _, use := range slices.Backward(all) {
 		if err := d.removeLeaf(use); err != nil {
@@ -446,8 +448,8 @@ func (d definition) drop(word string) error {
 }
 
 // removeLeaf removes a resource that no other one depends on.
-func (d definition) removeLeaf(use *xmldoc.Element) error {
-	if below := (definition{d.doc, use}).uses(); len(below) > 0 {
+func (d Definition) removeLeaf(use *xmldoc.Element) error {
+	if below := (Definition{d.doc, use}).Uses(); len(below) > 0 {
 		return fmt.Errorf("%s:%s depends on %s:%s; use --drop %[1]s:%[2]s first", below[0].Name, nameOf(below[0]),
 			use.Name, nameOf(use))
 	}
@@ -456,8 +458,8 @@ func (d definition) removeLeaf(use *xmldoc.Element) error {
 }
 
 // removeUse removes a resource, and its shared definition if nobody else refers to that.
-func (d definition) removeUse(use *xmldoc.Element) {
-	if shared := d.resolve(use); shared != use && d.otherUser(use) == "" {
+func (d Definition) removeUse(use *xmldoc.Element) {
+	if shared := d.Resolve(use); shared != use && d.otherUser(use) == "" {
 		shared.Parent.Remove(shared)
 	}
 	use.Parent.Remove(use)
@@ -465,16 +467,16 @@ func (d definition) removeUse(use *xmldoc.Element) {
 
 // remove takes the service out of its document, with what only it has used, and with the clones that it
 // promotes. It returns the full names of all, in the order in which they stop.
-func (d definition) remove() (ids []string, err error) {
-	all := append([]definition{d}, d.promoted()...)
+func (d Definition) remove() (ids []string, err error) {
+	all := append([]Definition{d}, d.Promoted()...)
 	for _, x := range all {
 		if err := x.checkUnused(all); err != nil {
 			return nil, err
 		}
-		ids = append(ids, x.id())
+		ids = append(ids, x.ID())
 	}
 	for _, x := range all {
-		for _, use := range slices.Backward(x.uses()) {
+		for _, use := range slices.Backward(x.Uses()) {
 			x.removeUse(use)
 		}
 		x.leaveDomain()
@@ -484,18 +486,18 @@ func (d definition) remove() (ids []string, err error) {
 }
 
 // settings returns what the service says about itself, as rgmanager reads it.
-func (d definition) settings() resource.Service {
+func (d Definition) settings() resource.Service {
 	return resource.Outline(d.doc.Root).At(d.elem).Service()
 }
 
 // domain returns the failover domain of the service, or nil.
-func (d definition) domain() *resource.Domain {
+func (d Definition) domain() *resource.Domain {
 	set := resource.Outline(d.doc.Root)
 	return set.DomainOf(set.At(d.elem))
 }
 
 // ownDomain returns the failover domain that was made for this service and serves no other, or nil.
-func (d definition) ownDomain() *xmldoc.Element {
+func (d Definition) ownDomain() *xmldoc.Element {
 	set := resource.Outline(d.doc.Root)
 	domain := set.DomainOf(set.At(d.elem))
 	if domain == nil || !strings.HasPrefix(domain.Name, config.OwnDomainPrefix) {
@@ -509,7 +511,7 @@ func (d definition) ownDomain() *xmldoc.Element {
 }
 
 // leaveDomain takes the service out of its failover domain, and deletes one that was made only for it.
-func (d definition) leaveDomain() {
+func (d Definition) leaveDomain() {
 	if own := d.ownDomain(); own != nil {
 		list := own.Parent
 		list.Remove(own)
@@ -548,7 +550,7 @@ func preferred(domain *resource.Domain) (names []string) {
 }
 
 // editPreferences gives the service a failover domain of its own. It never changes one that others may use.
-func (s *Spec) editPreferences(d definition) error {
+func (s *Spec) editPreferences(d Definition) error {
 	// A nil s.prefer keeps the present nodes, and an empty one ends the preference.
 	if s.prefer == nil && s.domainAttrs == nil {
 		return nil
@@ -575,7 +577,7 @@ func (s *Spec) editPreferences(d definition) error {
 	}
 	domain := d.ownDomain()
 	if domain == nil {
-		name := d.freeName("failoverdomain", config.OwnDomainPrefix+d.name())
+		name := d.freeName("failoverdomain", config.OwnDomainPrefix+d.Name())
 		domain = xmldoc.NewElement("failoverdomain", "name", name, "ordered", "1")
 		if before != nil {
 			domain.Set("restricted", xmldoc.Flag(before.Restricted), "nofailback", xmldoc.Flag(before.NoFailback))

@@ -42,10 +42,10 @@ func edited(t *testing.T, rm, command, line string) string {
 	if err != nil {
 		return err.Error()
 	}
-	d, _ := find(doc, "shop")
+	d, _ := Find(doc, "shop")
 	switch command {
 	case "add":
-		err = s.add(doc, "shop")
+		err = s.AddTo(doc, "shop")
 	case "set":
 		err = s.edit(d)
 	case "remove":
@@ -180,11 +180,11 @@ func TestEdit_Stay(t *testing.T) {
 		complete: {"n2"},
 		strings.ReplaceAll(complete, "prefer-shop", "mine"): {"n2", "n1"},
 	} {
-		d, err := find(documentWith(t, text), "shop")
+		d, err := Find(documentWith(t, text), "shop")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, d.info().Prefers); diff != "" {
+		if diff := cmp.Diff(want, d.Info().Prefers); diff != "" {
 			t.Errorf("the preferences of %s (-want +got):\n%s", text, diff)
 		}
 	}
@@ -213,8 +213,8 @@ func TestAdd_FailsOver(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.olderMember = c.older
-		if err := s.add(doc, "shop"); err != nil {
+		s.OlderMember = c.older
+		if err := s.AddTo(doc, "shop"); err != nil {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if got := s.edited.settings(); got.HardRecovery != c.hard || got.StopTimeout != c.timeout {

@@ -34,7 +34,7 @@ func (s *Spec) OpenPort(word string) error {
 }
 
 // editPorts adds s.ports to the open_ports of a service. It does not rewrite a list that has them all already.
-func (s *Spec) editPorts(d definition) {
+func (s *Spec) editPorts(d Definition) {
 	for _, p := range s.ports {
 		have := resource.Outline(d.doc.Root).At(d.elem).OpenPorts()
 		if slices.Contains(have, p) {
@@ -137,18 +137,18 @@ func (r portReports) warnings() (lines []string) {
 
 // awaitFirewalls waits until each node that may run a service has reported on its ports, and knows its open_ports as
 // they are in d. silent has a line for each node that has not.
-func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portReports, silent []string, err error) {
+func (o Operator) awaitFirewalls(ctx context.Context, d Definition) (all portReports, silent []string, err error) {
 	set := resource.Load(resource.Builtin().Clone(), d.doc.Root)
-	top := set.ByID(d.id())
+	top := set.ByID(d.ID())
 	if top == nil || d.elem.Name == "vm" {
 		return nil, nil, nil
 	}
 	for range platform.Poll(ctx, o.Clock, lookPause, min(firewallLimit, o.Wait)) {
-		st, err := o.status(ctx)
+		st, err := o.Status(ctx)
 		if err != nil {
 			return nil, nil, err
 		}
-		all, silent = reportsOn(st, d.id()), nil
+		all, silent = reportsOn(st, d.ID()), nil
 		waiting := false
 		for _, n := range st.Nodes {
 			// A report is outdated if it is missing, or was made with another open_ports.
@@ -163,11 +163,11 @@ func (o Operator) awaitFirewalls(ctx context.Context, d definition) (all portRep
 			if !mustReport {
 				continue
 			}
-			if slices.ContainsFunc(learnedPorts(st, d.id()), outdated) || outdated(top.HealthCheck().Port()) {
+			if slices.ContainsFunc(learnedPorts(st, d.ID()), outdated) || outdated(top.HealthCheck().Port()) {
 				// A node that has reported a fault will not report on the ports, so it is not waited for.
 				waiting = waiting || n.Firewall.Fault == ""
 				silent = append(silent, fmt.Sprintf(`the firewall on %s may block %s: %s; see "haobox doctor"`,
-					n.Name, d.name(), cmp.Or(n.Firewall.Fault, "the node has not checked it yet")))
+					n.Name, d.Name(), cmp.Or(n.Firewall.Fault, "the node has not checked it yet")))
 			}
 		}
 		if !waiting {
@@ -213,7 +213,7 @@ func (r *revision) carryOutWithPorts(
 	if !failed || ports == "" {
 		return result, change, err
 	}
-	name := shortName(r.service.Name)
+	name := ShortName(r.service.Name)
 	r.Progress(fmt.Sprintf("with this change, %s listens on port %s, which firewalld blocks", name, ports))
 	offer := portOffer("Open it on all its nodes, and make the change again?", r.service.Name, ports)
 	if !r.accepts(offer) {
@@ -230,7 +230,7 @@ func (r *revision) carryOutWithPorts(
 // last seen to block while no peer reached the service, or "". before are the ports that the service had.
 func (r *revision) watchBlockedPorts(ctx context.Context, before []uint16) (ports string) {
 	for r.Clock.Sleep(ctx, lookPause) == nil {
-		st, s, err := r.serviceStatus(ctx, r.service.Name)
+		st, s, err := r.ServiceStatus(ctx, r.service.Name)
 		if err != nil {
 			continue
 		}
@@ -251,7 +251,7 @@ func (r *revision) watchBlockedPorts(ctx context.Context, before []uint16) (port
 // before are the ports that the service had. If the user has agreed in advance, it opens the new ports. Otherwise it
 // puts the offer into r, and fails if no client can get through. It offers nothing if the user has chosen the ports,
 // or has said to leave the firewall alone.
-func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, before []uint16, r *Result) error {
+func (o Operator) offerPorts(ctx context.Context, d Definition, spec *Spec, before []uint16, r *Result) error {
 	all, silent, err := o.awaitFirewalls(ctx, d)
 	ports := strings.Join(all.offered(before), ",")
 	switch {
@@ -264,8 +264,8 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 		o.warnOfPorts(all, silent)
 		return ctx.Err()
 	}
-	offer := portOffer(fmt.Sprintf("firewalld blocks port %s of %s. Open it on all its nodes?", ports, d.name()),
-		d.id(), ports)
+	offer := portOffer(fmt.Sprintf("firewalld blocks port %s of %s. Open it on all its nodes?", ports, d.Name()),
+		d.ID(), ports)
 	if !o.accepts(offer) {
 		o.warnOfPorts(all, silent)
 		r.Offer = offer
@@ -283,20 +283,20 @@ func (o Operator) offerPorts(ctx context.Context, d definition, spec *Spec, befo
 }
 
 // openPorts adds ports to the open_ports of a service, and returns its new definition.
-func (o Operator) openPorts(ctx context.Context, d definition, ports string) (definition, error) {
-	o.Progress(fmt.Sprintf("opening port %s in the firewall of each node that may run %s", ports, d.name()))
+func (o Operator) openPorts(ctx context.Context, d Definition, ports string) (Definition, error) {
+	o.Progress(fmt.Sprintf("opening port %s in the firewall of each node that may run %s", ports, d.Name()))
 	var more Spec
 	_ = more.OpenPort(ports) // They are numbers.
-	id := d.id()
-	_, err := o.change(ctx, &more, applyChange, func(doc *xmldoc.Document) (err error) {
-		d, err = find(doc, id)
+	id := d.ID()
+	_, err := o.Change(ctx, &more, ApplyChange, func(doc *xmldoc.Document) (err error) {
+		d, err = Find(doc, id)
 		if err != nil {
 			return err
 		}
 		return more.edit(d)
 	})
 	if err != nil {
-		return d, fmt.Errorf("%s is running, but its port was not opened: %w", shortName(id), err)
+		return d, fmt.Errorf("%s is running, but its port was not opened: %w", ShortName(id), err)
 	}
 	return d, nil
 }
@@ -312,7 +312,7 @@ func (o Operator) warnOfPorts(all portReports, silent []string) (count int) {
 
 // awaitOpened follows the opening of ports. It warns of those that are still closed, waits briefly until a peer
 // reaches the service, and updates r.Unhealthy. all and silent are the results of awaitFirewalls.
-func (o Operator) awaitOpened(ctx context.Context, d definition, all portReports, silent []string, r *Result) error {
+func (o Operator) awaitOpened(ctx context.Context, d Definition, all portReports, silent []string, r *Result) error {
 	warnings := o.warnOfPorts(all, silent)
 	// Each port that is still closed on some node has one warning, and so has each silent node. With as many warnings
 	// as ports, no port is known to be open everywhere, so the wait for a peer is skipped.
@@ -320,7 +320,7 @@ func (o Operator) awaitOpened(ctx context.Context, d definition, all portReports
 		return ctx.Err()
 	}
 	for range platform.Poll(ctx, o.Clock, lookPause, min(firewallLimit, o.Wait)) { // A peer has to try again.
-		_, s, err := o.serviceStatus(ctx, d.id())
+		_, s, err := o.ServiceStatus(ctx, d.ID())
 		if err != nil {
 			return err
 		}
@@ -333,10 +333,50 @@ func (o Operator) awaitOpened(ctx context.Context, d definition, all portReports
 }
 
 // checkLetIn fails if firewalld keeps all clients from a service.
-func (o Operator) checkLetIn(ctx context.Context, d definition, all portReports) error {
-	_, s, err := o.serviceStatus(ctx, d.id())
+func (o Operator) checkLetIn(ctx context.Context, d Definition, all portReports) error {
+	_, s, err := o.ServiceStatus(ctx, d.ID())
 	if err == nil && all.shutsOut(s) {
-		return fmt.Errorf("%s is configured and started, but %s", d.name(), s.Unhealthy())
+		return fmt.Errorf("%s is configured and started, but %s", d.Name(), s.Unhealthy())
 	}
 	return err
+}
+
+// OfferServerPort offers to open the port of the instances of a clone, without which no standby can follow the
+// primary. role promotes that clone. r gets the offer, or says that the port was opened.
+func (o Operator) OfferServerPort(ctx context.Context, doc *xmldoc.Document, role, clone string, r *Result) error {
+	// First wait a little until the cluster has seen on which port the server listens.
+	for range platform.Poll(ctx, o.Clock, lookPause, bindLimit) {
+		st, err := o.Status(ctx)
+		if err != nil {
+			return err
+		}
+		if !hasFirewalld(st) {
+			return nil
+		}
+		if learnedPorts(st, clone) != nil {
+			break
+		}
+	}
+	d, err := Find(doc, clone)
+	if err != nil {
+		return err
+	}
+	// The empty Spec and the nil list say that the user has chosen no ports, and that all ports of the clone are new.
+	err = o.offerPorts(ctx, d, new(Spec), nil, r)
+	if err != nil || o.NoFirewall {
+		return err
+	}
+	st, s, err := o.ServiceStatus(ctx, role)
+	if err != nil {
+		return err
+	}
+	lacksStandbys := len(st.Instances(clone)) >= 2 && s.Replication != nil && len(s.Replication.Followers) == 0
+	if !lacksStandbys {
+		return nil
+	}
+	if reportsOn(st, clone).allClosedOn(s.OwnerName) {
+		return fmt.Errorf("%s is running on %s, but firewalld blocks its standbys; open the port, "+
+			"and repeat this command (--no-firewall skips this check)", ShortName(role), s.OwnerName)
+	}
+	return nil
 }

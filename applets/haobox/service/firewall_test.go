@@ -26,7 +26,7 @@ func TestPortReports_Offered(t *testing.T) {
 func TestSpec_OpenPort(t *testing.T) {
 	t.Parallel()
 	doc, _ := config.Parse("", []byte(`<cluster><rm><service name="a" open_ports="80 53/udp"/></rm></cluster>`))
-	d, _ := find(doc, "a")
+	d, _ := Find(doc, "a")
 	var s Spec
 	s.OpenPort("80,443")
 	if err := s.edit(d); err != nil || d.elem.Get("open_ports") != "80,53/udp,443" {

@@ -158,16 +158,16 @@ func (h Handlers) Grow(ctx context.Context, in Growth) (Grown, error) {
 	}
 	conf := config.Decode(d.doc)
 	set := conf.Set(resource.Builtin())
-	top := set.ByID(d.id())
+	top := set.ByID(d.ID())
 	if top == nil {
-		return Grown{}, fmt.Errorf(`cluster.conf has an error in %s; see "haobox config check"`, d.name())
+		return Grown{}, fmt.Errorf(`cluster.conf has an error in %s; see "haobox config check"`, d.Name())
 	}
 	g := grower{Growth: in}
-	g.Service = shortName(d.id())
+	g.Service = ShortName(d.ID())
 	if g.disk, err = chooseDisk(g.Service, storage.OnDisks(top), in.Dir); err != nil {
 		return Grown{}, err
 	}
-	s := st.Summary(d.id())
+	s := st.Summary(d.ID())
 	if s == nil || s.State != api.ServiceStarted || s.OwnerName == "" {
 		return Grown{}, fmt.Errorf(`%s is not running on one node, and only a mounted file system can be grown; `+
 			`see "haobox service show %s"`, g.Service, shell.Word(g.Service))

@@ -34,7 +34,7 @@ func isTarget(a xmldoc.Attr) bool { return a.Name == "url" || a.Name == "command
 
 // editHealth applies the recorded changes to the definition of a service. It removes the old attributes that a change
 // makes obsolete, such as the URL after a change to a command, unless they were given too.
-func (s *Spec) editHealth(d definition) {
+func (s *Spec) editHealth(d Definition) {
 	if s.health == nil {
 		return
 	}

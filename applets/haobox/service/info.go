@@ -88,14 +88,14 @@ type Resource struct {
 	Attributes map[string]string `json:"attributes"`
 }
 
-// info describes a service as cluster.conf defines it, without its state.
-func (d definition) info() Info { return d.infoIn(resource.Outline(d.doc.Root)) }
+// Info describes a service as cluster.conf defines it, without its state.
+func (d Definition) Info() Info { return d.infoIn(resource.Outline(d.doc.Root)) }
 
 // infoIn is like info, for a caller that has already loaded the document's services and failover domains into set.
-func (d definition) infoIn(set *resource.Set) Info {
+func (d Definition) infoIn(set *resource.Set) Info {
 	top := set.At(d.elem)
 	info := Info{
-		Name: shortName(d.id()), Recovery: string(top.Service().Recovery), Attributes: attributes(d.resolve(d.elem)),
+		Name: ShortName(d.ID()), Recovery: string(top.Service().Recovery), Attributes: attributes(d.Resolve(d.elem)),
 		Resources: []Resource{},
 	}
 	if e := d.elem.Child(resource.HealthCheckElement); e != nil {
@@ -105,13 +105,13 @@ func (d definition) infoIn(set *resource.Set) Info {
 		info.Prefers, info.Only, info.Stays = preferred(domain), domain.Restricted, domain.NoFailback
 	}
 	for _, id := range set.Relations(top).Depend {
-		info.DependsOn = append(info.DependsOn, shortName(id))
+		info.DependsOn = append(info.DependsOn, ShortName(id))
 		info.DependMode = string(top.Service().DependMode)
 	}
 	// uses lists parents before their children. With -1 for the service, the resources right below it get 0.
 	depths := map[*xmldoc.Element]int{d.elem: -1}
-	for _, use := range d.uses() {
-		e := d.resolve(use) // For a reference, this is the shared resource.
+	for _, use := range d.Uses() {
+		e := d.Resolve(use) // For a reference, this is the shared resource.
 		depths[use] = depths[use.Parent] + 1
 		info.Resources = append(info.Resources, Resource{
 			Type: use.Name, Name: nameOf(use), Summary: cmp.Or(keyOf(e), nameOf(use)), Depth: depths[use],
@@ -122,9 +122,9 @@ func (d definition) infoIn(set *resource.Set) Info {
 }
 
 // infoWith is like infoIn, and adds the state that the service has in st.
-func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
+func (d Definition) infoWith(set *resource.Set, st *api.Status) Info {
 	info := d.infoIn(set)
-	s := st.Summary(d.id())
+	s := st.Summary(d.ID())
 	if s == nil {
 		info.State, info.Note = "unknown", cmp.Or(st.Error, `rgmanager does not know it; see "haobox status"`)
 		return info
@@ -132,7 +132,7 @@ func (d definition) infoWith(set *resource.Set, st *api.Status) Info {
 	info.State, info.Node, info.Since, info.Flags = s.State.String(), s.OwnerName, s.Transition, s.Flags.Names()
 	info.Note, info.Health = cmp.Or(s.Reason, s.Wait.Text), s.Health
 	info.Disks = s.Disks
-	info.Instances = statuspage.InstancesOf(st, d.id())
+	info.Instances = statuspage.InstancesOf(st, d.ID())
 	if info.Instances == nil {
 		info.Failover = statuspage.FailoverOf(st, s)
 	}
@@ -156,23 +156,23 @@ func (h Handlers) List(ctx context.Context, _ rpc.None) (Infos, error) {
 		return nil, err
 	}
 	all, set := []Info{}, resource.Outline(doc.Root)
-	for _, d := range definitions(doc) {
+	for _, d := range Definitions(doc) {
 		all = append(all, d.infoWith(set, st))
 	}
 	return all, nil
 }
 
 // readOne is read for one service. The name of an instance stands for its clone.
-func (h Handlers) readOne(ctx context.Context, name string) (definition, *api.Status, error) {
+func (h Handlers) readOne(ctx context.Context, name string) (Definition, *api.Status, error) {
 	doc, st, err := h.read(ctx)
 	if err != nil {
-		return definition{}, nil, err
+		return Definition{}, nil, err
 	}
 	known := st.Service(st.FullName(name))
 	if known != nil {
 		name = known.ConfiguredName()
 	}
-	d, err := find(doc, name)
+	d, err := Find(doc, name)
 	return d, st, err
 }
 
@@ -186,8 +186,8 @@ func (h Handlers) Show(ctx context.Context, in Name) (Info, error) {
 	info := d.infoWith(set, st)
 	info.Availability = h.availabilityOf(ctx, d, st)
 	for _, other := range set.Tree {
-		if slices.Contains(set.Relations(other).Depend, d.id()) {
-			info.NeededBy = append(info.NeededBy, shortName(other.ID()))
+		if slices.Contains(set.Relations(other).Depend, d.ID()) {
+			info.NeededBy = append(info.NeededBy, ShortName(other.ID()))
 		}
 	}
 	return info, nil

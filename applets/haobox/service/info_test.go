@@ -20,11 +20,11 @@ func TestDefinition_ReadsAsRgmanager(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	d, err := find(doc, "db")
+	d, err := Find(doc, "db")
 	if err != nil {
 		t.Fatal(err)
 	}
-	info := d.info()
+	info := d.Info()
 	if info.Recovery != "relocate" {
 		t.Errorf("the recovery is %q, want relocate", info.Recovery)
 	}

@@ -18,15 +18,15 @@ import (
 )
 
 // keepOff restricts the service d as its failed trials demand. It returns an error with advice for each of them.
-func (r *trialRun) keepOff(ctx context.Context, d definition, failed []attempt) error {
+func (r *trialRun) keepOff(ctx context.Context, d Definition, failed []attempt) error {
 	if len(failed) == 0 {
 		return nil
 	}
 	var suspects []string
-	if _, s, err := r.serviceStatus(ctx, d.id()); err == nil {
+	if _, s, err := r.ServiceStatus(ctx, d.ID()); err == nil {
 		suspects = s.Suspects
 	}
-	all, info := allowedNodes(d), d.info()
+	all, info := allowedNodes(d), d.Info()
 	left := nodesLeft(all, r.first.OwnerName, suspects, failed)
 	name, lift := info.Name, ""
 	var errs []error
@@ -35,7 +35,7 @@ func (r *trialRun) keepOff(ctx context.Context, d definition, failed []attempt) 
 		if info.Prefers == nil { // The order of the nodes must not become a reason to move.
 			settings = append(settings, Setting{"stay", "true"})
 		}
-		if err := r.apply(ctx, d.id(), settings); err != nil {
+		if err := r.apply(ctx, d.ID(), settings); err != nil {
 			errs = append(errs, fmt.Errorf(`keep %s on the nodes where it works: %w; run "haobox service set %s `+
 				`--prefer %s --only"`, name, err, shell.Word(name), shell.Word(settings[0].Value)))
 		} else {
@@ -81,8 +81,8 @@ func (o Operator) apply(ctx context.Context, id string, settings []Setting) erro
 		return err
 	}
 	o.Progress = func(string) {} // The notes would warn of lines in cluster.conf that the user has not written.
-	_, err = o.change(ctx, spec, applyChange, func(doc *xmldoc.Document) error {
-		d, err := find(doc, id)
+	_, err = o.Change(ctx, spec, ApplyChange, func(doc *xmldoc.Document) error {
+		d, err := Find(doc, id)
 		if err != nil {
 			return err
 		}

@@ -13,10 +13,10 @@ import (
 
 // leftBehind returns notes for the user who removes this service. Its data stays on the shared storage,
 // and its systemd units stay stopped, but are no longer guarded.
-func (d definition) leftBehind() (lines []string) {
+func (d Definition) leftBehind() (lines []string) {
 	mountFirst := ""
-	for _, use := range d.uses(dataTypes()...) {
-		e := d.resolve(use) // use may be a mere reference to a shared resource.
+	for _, use := range d.Uses(dataTypes()...) {
+		e := d.Resolve(use) // use may be a mere reference to a shared resource.
 		// Storage that another service uses stays with the cluster, and a tmpfs keeps no data.
 		if d.otherUser(use) == "" && e.Get("fstype") != "tmpfs" {
 			lines = append(lines, storageLeftBehind(e))
@@ -26,7 +26,7 @@ func (d definition) leftBehind() (lines []string) {
 	// A claim is something that only the cluster may start.
 	const allNodes = ""
 	for _, c := range rivals.Claims(config.Decode(d.doc).Set(resource.Builtin()), allNodes) {
-		onlyThisService := slices.Equal(c.Services, []string{d.id()})
+		onlyThisService := slices.Equal(c.Services, []string{d.ID()})
 		if c.Units != nil && onlyThisService {
 			lines = append(lines, fmt.Sprintf("%s can start on any node again, and a boot starts it where it is "+
 				`enabled; to run it, %suse "systemctl start" on one node, and "systemctl disable" on the others`,

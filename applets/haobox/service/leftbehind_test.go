@@ -22,7 +22,7 @@ func TestLeftBehind(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		d, _ := find(doc, "s")
+		d, _ := Find(doc, "s")
 		if got := strings.Join(d.leftBehind(), "\n"); !strings.Contains(got, want) {
 			t.Errorf("%s: got %q, want %q", resources, got, want)
 		}

@@ -10,9 +10,9 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-func (Operator) warnOfLocalState(context.Context, definition, string, []string) {}
+func (Operator) warnOfLocalState(context.Context, Definition, string, []string) {}
 
-func (Operator) observe(definition) observer { return noObserver{} }
+func (Operator) observe(Definition) observer { return noObserver{} }
 
 // noObserver sees nothing, because a node runs only on Linux.
 type noObserver struct{}

@@ -51,17 +51,17 @@ func (h Handlers) GetOwnOutput(ctx context.Context, in Name) ([]string, error) {
 // askMembers calls op on the nodes, for the service that d defines in cluster.conf. This node answers without the
 // network, and a node that is not a member gets an error at once.
 func askMembers[Out any](
-	ctx context.Context, h Handlers, d definition, nodes []string, op rpc.Operation[Name, Out],
+	ctx context.Context, h Handlers, d Definition, nodes []string, op rpc.Operation[Name, Out],
 ) []peer.Result[Out] {
 	ctx, cancel := context.WithTimeout(ctx, memberLimit)
 	defer cancel()
 	own := rpc.Table{GetOwnObservations.Handle(h.GetOwnObservations), GetOwnOutput.Handle(h.GetOwnOutput)}
 	members := peer.Client{Env: h.Node.Env, Conf: config.Decode(d.doc), Local: own}
-	return peer.CallMembers(ctx, members, nodes, op, Name{d.id()})
+	return peer.CallMembers(ctx, members, nodes, op, Name{d.ID()})
 }
 
 // availabilityOf combines what all members have seen, so each of them gives the same answer.
-func (h Handlers) availabilityOf(ctx context.Context, d definition, st *api.Status) *availability.Report {
+func (h Handlers) availabilityOf(ctx context.Context, d Definition, st *api.Status) *availability.Report {
 	var nodes, missing []string
 	var seen []api.Observations
 	for _, n := range st.Nodes {
@@ -124,7 +124,7 @@ func (h Handlers) GetOutput(ctx context.Context, in Name) (Output, error) {
 		}
 	}
 	slices.Sort(nodes)
-	out := Output{Service: d.id(), Nodes: []NodeOutput{}}
+	out := Output{Service: d.ID(), Nodes: []NodeOutput{}}
 	for _, x := range askMembers(ctx, h, d, nodes, GetOwnOutput) {
 		lines := NodeOutput{Node: x.Node, Lines: x.Out}
 		if x.Err != nil {

@@ -163,8 +163,8 @@ func (h Handlers) operator(ctx context.Context, in Request) Operator {
 	return NewOperator(ctx, h.Node, clusterops.ChangeOptions{Force: in.Force}, in.Waiting)
 }
 
-// editor returns the Operator for a request that changes the configuration.
-func (h Handlers) editor(ctx context.Context, in Edit) Operator {
+// Editor returns the Operator for a request that changes the configuration.
+func (h Handlers) Editor(ctx context.Context, in Edit) Operator {
 	o := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting)
 	o.NoFirewall, o.OpenFirewall = in.NoFirewall, in.OpenFirewall
 	// Copying files to an empty disk needs the user's consent. With WillAsk, such a change is first refused with an
@@ -193,8 +193,8 @@ func (h Handlers) Move(ctx context.Context, in Placement) (Result, error) {
 	return h.operator(ctx, in.Request).Move(ctx, in.Service, in.Node)
 }
 
-// newSpec returns what an input says about a new service.
-func (in Edit) newSpec() (*Spec, error) {
+// NewSpec returns what an input says about a new service.
+func (in Edit) NewSpec() (*Spec, error) {
 	if err := CheckName(in.Service); err != nil {
 		return nil, rpc.Errorf(rpc.Invalid, "%v", err)
 	}

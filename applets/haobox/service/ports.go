@@ -35,11 +35,11 @@ type patience struct {
 // resource tree. A server that has no port yet gets the grace period of its health check, unless it has done without
 // one before. It is an error if the service fails meanwhile, but not if it never listens.
 func (o Operator) awaitPorts(ctx context.Context, top *resource.Node, server observer, p patience) error {
-	st, started, err := o.serviceStatus(ctx, top.ID())
+	st, started, err := o.ServiceStatus(ctx, top.ID())
 	if err != nil || !expectsPorts(top, started) {
 		return err
 	}
-	name, grace := shortName(top.ID()), top.HealthCheck().Grace
+	name, grace := ShortName(top.ID()), top.HealthCheck().Grace
 	node := firstOwner(started)
 	// cluster.conf names no ports to open, and the user has not declined to open any.
 	mayBeBlocked := isServer(top) && hasFirewalld(st) && !o.NoFirewall && top.OpenPorts() == nil
@@ -47,9 +47,9 @@ func (o Operator) awaitPorts(ctx context.Context, top *resource.Node, server obs
 	w := portWait{grace: grace, server: isServer(top), patient: p.forSlowServer && !needsNone}
 	w.needsTCP = mayBeBlocked && top.Addresses() != nil
 	told := false
-	for waited := range o.poll(ctx) {
+	for waited := range o.Poll(ctx) {
 		seen, _ := server.Look(ctx, node) // Without it, the status alone decides.
-		_, s, err := o.serviceStatus(ctx, top.ID())
+		_, s, err := o.ServiceStatus(ctx, top.ID())
 		if err != nil {
 			return err
 		}

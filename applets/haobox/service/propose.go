@@ -178,7 +178,7 @@ type ProposedCheck struct {
 // addCheck gives the service of an Add the best health check that it passes, so that it is recovered if it hangs. If
 // the service was there before, somebody may have removed its check, so addCheck only names the command.
 func (h Handlers) addCheck(ctx context.Context, in Edit, result *Result) error {
-	o := h.editor(ctx, in)
+	o := h.Editor(ctx, in)
 	check, err := h.ProposeCheck(ctx, in.Name)
 	if err != nil || check.Offer == nil {
 		return err
@@ -229,7 +229,7 @@ func (h Handlers) ProposeCheck(ctx context.Context, in Name) (out ProposedCheck,
 	spec, err := parseSpec(settings) // It refuses an empty URL, so it fails if no check was found.
 	if err == nil {
 		// A dry run of the change tries the check on the node where it would run.
-		_, err = o.change(ctx, spec, checkOnly, (&revision{spec: spec, service: s}).edit)
+		_, err = o.Change(ctx, spec, CheckOnly, (&revision{spec: spec, service: s}).edit)
 	}
 	if err != nil {
 		o.Progress(fmt.Sprintf("%s listens on port %s. It has no health check, so it is not recovered if it hangs.",

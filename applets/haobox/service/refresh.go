@@ -45,7 +45,7 @@ func (h Handlers) Thaw(ctx context.Context, in Request) (Result, error) {
 }
 
 func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Result, error) {
-	st, s, err := o.serviceStatus(ctx, name)
+	st, s, err := o.ServiceStatus(ctx, name)
 	if err != nil {
 		return Result{}, err
 	}
@@ -58,7 +58,7 @@ func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Resu
 	for _, x := range all {
 		if x.State == api.ServiceFailed {
 			return Result{}, fmt.Errorf(`%s has failed; run "haobox service stop %s" first`,
-				shortName(x.Name), shell.Word(shortName(x.Name)))
+				ShortName(x.Name), shell.Word(ShortName(x.Name)))
 		}
 	}
 	for _, x := range all {
@@ -72,7 +72,7 @@ func (o Operator) setFrozen(ctx context.Context, name string, freeze bool) (Resu
 		changed = true
 	}
 	if freeze {
-		return Result{Name: shortName(s.Name), Changed: changed, State: "frozen", Node: s.OwnerName}, nil
+		return Result{Name: ShortName(s.Name), Changed: changed, State: "frozen", Node: s.OwnerName}, nil
 	}
 	result, err := o.awaitRefresh(ctx, s.Name)
 	result.Changed = changed
@@ -85,15 +85,15 @@ func (h Handlers) Refresh(ctx context.Context, in Request) (Result, error) {
 }
 
 func (o Operator) refresh(ctx context.Context, name string) (Result, error) {
-	_, s, err := o.serviceStatus(ctx, name)
+	_, s, err := o.ServiceStatus(ctx, name)
 	switch {
 	case err != nil:
 		return Result{}, err
 	case s.State == api.ServiceDisabled || s.State == api.ServiceFailed:
 		return Result{}, fmt.Errorf(`%s is %v, so the cluster does not probe it; run "haobox service start %s"`,
-			shortName(s.Name), s.State, shell.Word(shortName(s.Name)))
+			ShortName(s.Name), s.State, shell.Word(ShortName(s.Name)))
 	}
-	o.Progress("checking all nodes for " + shortName(s.Name))
+	o.Progress("checking all nodes for " + ShortName(s.Name))
 	if err := o.request(ctx, api.Request{Service: s.Name, Action: "refresh"}); err != nil {
 		return Result{}, err
 	}
@@ -105,7 +105,7 @@ func (o Operator) refresh(ctx context.Context, name string) (Result, error) {
 // RefreshAll is Refresh for all services that the cluster looks after.
 func (h Handlers) RefreshAll(ctx context.Context, in clusterops.Waiting) (results []Result, err error) {
 	o := h.operator(ctx, Request{Waiting: in})
-	st, err := o.status(ctx)
+	st, err := o.Status(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (h Handlers) RefreshAll(ctx context.Context, in clusterops.Waiting) (result
 // awaitRefresh waits until a service and its instances are at rest. It fails if the cluster could not take one over,
 // or if the service should run and does not.
 func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
-	st, s, err := o.serviceStatus(ctx, id)
+	st, s, err := o.ServiceStatus(ctx, id)
 	if err != nil {
 		return Result{}, err
 	}
@@ -137,22 +137,22 @@ func (o Operator) awaitRefresh(ctx context.Context, id string) (Result, error) {
 			return Result{}, err
 		}
 		if s.Wait.For == api.WaitForRefresh { // Because of what the probes have found, the cluster leaves it alone.
-			return Result{}, fmt.Errorf("%s %s", shortName(s.Name), s.Wait.Text)
+			return Result{}, fmt.Errorf("%s %s", ShortName(s.Name), s.Wait.Text)
 		}
 	}
-	st, s, err = o.serviceStatus(ctx, id)
+	st, s, err = o.ServiceStatus(ctx, id)
 	if err != nil {
 		return Result{}, err
 	}
 	// A hindrance is maintenance mode, a freeze or the lock. The cluster starts nothing then.
-	shouldRun := s.State != api.ServiceDisabled && hindrance(st, s, withStart) == nil
+	shouldRun := s.State != api.ServiceDisabled && Hindrance(st, s, WithStart) == nil
 	switch {
 	case shouldRun && s.State != api.ServiceStarted:
-		return Result{}, notRunning(s, s.Wait.Text)
+		return Result{}, NotRunning(s, s.Wait.Text)
 	case verify.Check(s).State == verify.Unhealthy:
 		return Result{}, unhealthy(s, "")
 	}
-	return resultOf(s, didChange), nil
+	return resultOf(s, DidChange), nil
 }
 
 // Undecided returns an error for each service that is not frozen, and that the cluster has not taken over.
@@ -164,7 +164,7 @@ func (o Operator) Undecided(ctx context.Context) error {
 	var errs []error
 	for _, s := range st.Services {
 		if s.Wait.For == api.WaitForRefresh && s.Flags&api.FlagFrozen == 0 {
-			errs = append(errs, fmt.Errorf("%s %s", shortName(s.Name), s.Wait.Text))
+			errs = append(errs, fmt.Errorf("%s %s", ShortName(s.Name), s.Wait.Text))
 		}
 	}
 	return errors.Join(errs...)
@@ -196,7 +196,7 @@ func (o Operator) AwaitMoves(ctx context.Context) error {
 			return leftDown(st, moved)
 		}
 		moved = append(moved, st.Services[i].Name)
-		if _, err := o.settle(ctx, st.Services[i].Name); err != nil {
+		if _, err := o.Settle(ctx, st.Services[i].Name); err != nil {
 			return err
 		}
 	}
@@ -211,7 +211,7 @@ func leftDown(st *api.Status, names []string) error {
 		if down && slices.Contains(names, s.Name) {
 			errs = append(errs, fmt.Errorf(`%s is %v, and stays down until "haobox cluster maintenance off"; `+
 				`see "haobox why %s"`,
-				shortName(s.Name), s.State, shell.Word(shortName(s.Name))))
+				ShortName(s.Name), s.State, shell.Word(ShortName(s.Name))))
 		}
 	}
 	return errors.Join(errs...)

@@ -6,7 +6,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Operator.settle does not wait for a health check. If that counted as a move, AwaitMoves would never pause.
+// Operator.Settle does not wait for a health check. If that counted as a move, AwaitMoves would never pause.
 func TestMoving(t *testing.T) {
 	t.Parallel()
 	s := api.Service{State: api.ServiceStarting, OwnerName: "n1"}

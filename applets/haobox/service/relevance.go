@@ -19,7 +19,7 @@ func CheckSettings(settings []Setting) error {
 }
 
 // IsNameTaken reports whether a line of an error of Add says that another service has the name.
-func IsNameTaken(line string) bool { return strings.Contains(line, errExists.Error()) }
+func IsNameTaken(line string) bool { return strings.Contains(line, ErrExists.Error()) }
 
 // Relevance says how clearly a line of an error of Add is about the setting of a service. It is 0 if it is not. The
 // nodes answer in sentences, so it looks for what they name: a resource, a quoted value, or an attribute.

@@ -19,7 +19,7 @@ type removal struct {
 	// id is the name as the user has given it. Each run of edit sets it to the full name, and the other fields too.
 	id string
 	// before is the service in a copy of the file that still has it.
-	before definition
+	before Definition
 	// ids are the service and the clones that go with it.
 	ids []string
 	// change is what has changed in the configuration, or would.
@@ -27,12 +27,12 @@ type removal struct {
 }
 
 func (r *removal) edit(doc *xmldoc.Document) error {
-	d, err := find(doc, r.id)
+	d, err := Find(doc, r.id)
 	if err != nil {
 		return err
 	}
-	r.id = d.id()
-	r.before, _ = find(doc.Clone(), r.id) // It has just been found.
+	r.id = d.ID()
+	r.before, _ = Find(doc.Clone(), r.id) // It has just been found.
 	r.ids, err = d.remove()
 	return err
 }
@@ -40,19 +40,19 @@ func (r *removal) edit(doc *xmldoc.Document) error {
 // Remove asks, stops a service, and takes it out of the configuration. A service that cannot be stopped stays in it.
 func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 	o := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting)
-	st, err := o.status(ctx)
+	st, err := o.Status(ctx)
 	if err != nil {
 		return Result{}, err
 	}
 	r := &removal{status: st, id: in.Service}
-	r.change, err = o.change(ctx, new(Spec), checkOnly, r.edit)
+	r.change, err = o.Change(ctx, new(Spec), CheckOnly, r.edit)
 	switch {
 	case err == nil && in.DataTo != "":
 		err = o.removeWithData(ctx, r, in.DataTo)
 	case err == nil && !o.Options.Check:
 		err = o.remove(ctx, r)
 	}
-	result := Result{Name: shortName(r.id), Changed: true, Change: &r.change}
+	result := Result{Name: ShortName(r.id), Changed: true, Change: &r.change}
 	if err == nil && !o.Options.Check {
 		result.State = "removed"
 	}
@@ -61,9 +61,9 @@ func (h Handlers) Remove(ctx context.Context, in Removal) (Result, error) {
 
 // remove is the rest of Remove for a service whose data stays on its disks.
 func (o Operator) remove(ctx context.Context, r *removal) error {
-	st, name := r.status, shortName(r.id)
+	st, name := r.status, ShortName(r.id)
 	s := st.Summary(r.id) // It is nil if rgmanager has left the service out for a fault.
-	if err := hindrance(st, s, withoutStart); err != nil {
+	if err := Hindrance(st, s, WithoutStart); err != nil {
 		return err
 	}
 	question := fmt.Sprintf("Remove %s? Its data stays on the disks.", name)
@@ -71,7 +71,7 @@ func (o Operator) remove(ctx context.Context, r *removal) error {
 		question = fmt.Sprintf("Stop %s on %s, and remove it? Its data stays on the disks.", name, s.OwnerName)
 	}
 	for _, id := range r.ids[1:] { // The first is the service itself.
-		question = fmt.Sprintf("The instances of %s are stopped and removed with it.\n%s", shortName(id), question)
+		question = fmt.Sprintf("The instances of %s are stopped and removed with it.\n%s", ShortName(id), question)
 	}
 	if err := o.Confirm(question); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (o Operator) remove(ctx context.Context, r *removal) error {
 	if err != nil {
 		return err
 	}
-	r.change, err = o.change(ctx, new(Spec), applyChange, r.edit)
+	r.change, err = o.Change(ctx, new(Spec), ApplyChange, r.edit)
 	if err != nil {
 		return o.startAgain(ctx, st, stopped, err)
 	}
@@ -102,7 +102,7 @@ func (o Operator) remove(ctx context.Context, r *removal) error {
 // unclean. It never goes on while the cluster is still working on a stop.
 func (o Operator) stopForRemoval(ctx context.Context, ids []string) (unclean bool, err error) {
 	for _, id := range ids {
-		_, err := o.stop(ctx, id)
+		_, err := o.StopNow(ctx, id)
 		overruled := o.Options.Force && !errors.Is(err, errStillBusy)
 		if err != nil && !overruled {
 			return false, err
@@ -120,11 +120,11 @@ func (o Operator) startAgain(ctx context.Context, before *api.Status, stopped []
 		if !was.State.Running() {
 			continue
 		}
-		o.Progress("starting " + shortName(id) + " again")
+		o.Progress("starting " + ShortName(id) + " again")
 		if before.Instances(id) == nil && len(stopped) == 1 {
-			_ = o.enable(context.WithoutCancel(ctx), id, was.Owner) // If that node is lost, bringUp finds another.
+			_ = o.Enable(context.WithoutCancel(ctx), id, was.Owner) // If that node is lost, BringUp finds another.
 		}
-		_, failure := o.bringUp(context.WithoutCancel(ctx), id)
+		_, failure := o.BringUp(context.WithoutCancel(ctx), id)
 		err = errors.Join(err, failure)
 	}
 	return err
@@ -137,7 +137,7 @@ func (o Operator) awaitRelease(ctx context.Context, role *api.Service, version i
 	if role == nil {
 		return
 	}
-	answer, err := api.Preflight.Call(ctx, o.daemons(), api.PreflightRequest{GiveBack: version})
+	answer, err := api.Preflight.Call(ctx, o.Daemons(), api.PreflightRequest{GiveBack: version})
 	if err == nil {
 		err = answer.Err()
 	}

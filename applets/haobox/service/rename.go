@@ -37,15 +37,15 @@ func (h Handlers) Rename(ctx context.Context, in Renaming) (Result, error) {
 		return Result{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	o, id := NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting), "service:"+in.NewName
-	st, err := o.status(ctx)
+	st, err := o.Status(ctx)
 	if err != nil {
 		return Result{}, err
 	}
 	if was := st.FullName(in.Service); was != id && st.PresentName(was) == id {
 		return resultOf(st.Service(id), false), nil
 	}
-	change, err := o.change(ctx, new(Spec), o.Options.Check, func(doc *xmldoc.Document) error {
-		d, err := find(doc, in.Service)
+	change, err := o.Change(ctx, new(Spec), o.Options.Check, func(doc *xmldoc.Document) error {
+		d, err := Find(doc, in.Service)
 		if err != nil {
 			return err
 		}
@@ -54,7 +54,7 @@ func (h Handlers) Rename(ctx context.Context, in Renaming) (Result, error) {
 	if err != nil || o.Options.Check {
 		return Result{Name: in.NewName, Changed: change.Changed, Change: &change}, err
 	}
-	_, s, err := o.serviceStatus(ctx, id)
+	_, s, err := o.ServiceStatus(ctx, id)
 	if err != nil {
 		return Result{}, fmt.Errorf("%s is now called %s, but its state is unknown: %w", in.Service, in.NewName, err)
 	}
@@ -64,30 +64,30 @@ func (h Handlers) Rename(ctx context.Context, in Renaming) (Result, error) {
 }
 
 // rename gives the service another name in its document, unless it would not keep running under that.
-func (d definition) rename(to string) error {
-	if d.id() == "service:"+to {
+func (d Definition) rename(to string) error {
+	if d.ID() == "service:"+to {
 		return nil
 	}
-	if _, err := find(d.doc, to); err == nil {
+	if _, err := Find(d.doc, to); err == nil {
 		return fmt.Errorf("there is a service '%s' already; choose another name", to)
 	}
 	conf := config.Decode(d.doc)
 	top := conf.Set(resource.Builtin()).At(d.elem)
-	namesIt := func(use *xmldoc.Element) bool { return d.resolve(use).Get("service_name") == d.name() }
+	namesIt := func(use *xmldoc.Element) bool { return d.Resolve(use).Get("service_name") == d.Name() }
 	why := ""
 	switch {
 	case top == nil:
 		why = `it has an error; see "haobox config check"`
 	case top.NameIsFixed() != "":
 		why = top.NameIsFixed()
-	case slices.ContainsFunc(d.uses(), namesIt):
+	case slices.ContainsFunc(d.Uses(), namesIt):
 		why = "one of its resources has that name in service_name, and would have to restart; remove that attribute"
 	case conf.RM.CentralProcessing && len(d.rm().Child("events").Elements()) > 0:
 		why = "the event scripts of the cluster may use that name"
 	}
 	if why != "" {
-		return fmt.Errorf("%s cannot be renamed: %s", shortName(d.id()), why)
+		return fmt.Errorf("%s cannot be renamed: %s", ShortName(d.ID()), why)
 	}
-	config.RenameService(d.doc, d.name(), to)
+	config.RenameService(d.doc, d.Name(), to)
 	return nil
 }

@@ -38,7 +38,7 @@ func TestRename(t *testing.T) {
 			return config.Decode(documentWith(t, strings.ReplaceAll(c.rm, "@", name)))
 		}
 		before, want := withName(c.from), withName("store")
-		d, err := find(before.Doc.Clone(), c.from)
+		d, err := Find(before.Doc.Clone(), c.from)
 		if err == nil {
 			err = d.rename("store")
 		}

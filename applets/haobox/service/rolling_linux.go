@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/applets/haobox/nodeapi/longop"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/shell"
@@ -28,12 +28,12 @@ type rollingRestart struct {
 // RestartKind is the rolling restart as a long operation. If a limit is being lowered, the standbys keep the old value
 // at their first restart, and need a second one after the primary's. Nothing has to be undone: each restart is one
 // request, which rgmanager completes by itself.
-var RestartKind = longop.Kind[procedure]{
+var RestartKind = longop.Kind[Procedure]{
 	Policy: longop.Policy{
 		Name: "rolling-restart", Permission: Restart.Permission, OnLoss: longop.Fail, Repeatable: true,
 	},
-	Plan: func(run *longop.Run, p *procedure) longop.Plan {
-		p.run = run
+	Plan: func(run *longop.Run, p *Procedure) longop.Plan {
+		p.Run = run
 		return longop.Plan{Steps: []longop.Step{
 			{Name: "the restart of the standbys", Do: rollingStep(p, rollingRestart.restartAllStandbys)},
 			{Name: "the restart of the primary", Do: rollingStep(p, rollingRestart.restartPrimary)},
@@ -48,17 +48,17 @@ var RestartKind = longop.Kind[procedure]{
 
 // rollingStep makes a step of the long operation from a method of rollingRestart. p is the saved state of that
 // operation, which is read only when the step runs.
-func rollingStep(p *procedure, method func(rollingRestart, context.Context) error) func(context.Context) error {
+func rollingStep(p *Procedure, method func(rollingRestart, context.Context) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		return method(rollingRestart{Operator: p.operator(ctx), id: p.Clone, role: p.Role}, ctx)
+		return method(rollingRestart{Operator: p.Operator(ctx), id: p.Clone, role: p.Role}, ctx)
 	}
 }
 
 // restartRolling restarts the instances that a role promotes.
 func (o Operator) restartRolling(ctx context.Context, clone, role string) error {
-	_, err := RestartKind.Start(ctx, o.Cluster, "the rolling restart of "+shortName(clone),
-		func(_ context.Context, p *procedure) error {
-			*p = o.newProcedure(role, clone)
+	_, err := RestartKind.Start(ctx, o.Cluster, "the rolling restart of "+ShortName(clone),
+		func(_ context.Context, p *Procedure) error {
+			*p = o.NewProcedure(role, clone)
 			return nil
 		})
 	return err
@@ -86,7 +86,7 @@ func (r rollingRestart) restartPrimary(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	d, err := find(doc, r.id)
+	d, err := Find(doc, r.id)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (r rollingRestart) restartPrimary(ctx context.Context) error {
 	})
 	// With a lowered limit, the restart of the role below restarts the server. The instance then needs a restart of
 	// its own only if it has further resources.
-	hasOtherResources := len(d.uses()) > 1
+	hasOtherResources := len(d.Uses()) > 1
 	if !lowers || hasOtherResources {
 		if st, err = r.restart(ctx, r.primaryInstance(st)); err != nil {
 			return err
@@ -116,13 +116,13 @@ func (r rollingRestart) primaryInstance(st *api.Status) string {
 
 // pending reports whether the last check of an instance has found a setting that needs a restart. c may be nil.
 func pending(st *api.Status, c *api.Service) bool {
-	return c != nil && problemOf(checkOf(st, c), postgres.PendingRestart).Text != ""
+	return c != nil && ProblemOf(CheckOf(st, c), agents.PendingRestart).Text != ""
 }
 
 // restartStandbys restarts one after the other. The synchronous one is last, so that another can take its place.
 // second says that this is the round after the restart of the primary, which takes only those that are still pending.
 func (r rollingRestart) restartStandbys(ctx context.Context, second bool) error {
-	st, role, err := r.serviceStatus(ctx, r.role)
+	st, role, err := r.ServiceStatus(ctx, r.role)
 	if err != nil {
 		return err
 	}
@@ -173,7 +173,7 @@ const replayedLag = 16 << 20
 
 // restart restarts an instance or the role, and returns when a failover is possible again.
 func (r rollingRestart) restart(ctx context.Context, id string) (*api.Status, error) {
-	_, s, err := r.lookRunning(ctx, id)
+	_, s, err := r.LookRunning(ctx, id)
 	if err == nil {
 		_, err = r.restartOne(ctx, s)
 	}
@@ -191,7 +191,7 @@ func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 		func(st *api.Status) bool {
 			ready := r.ready(st)
 			if !ready && !told {
-				r.Progress(shortName(r.role) + " is waiting for a synchronous standby")
+				r.Progress(ShortName(r.role) + " is waiting for a synchronous standby")
 			}
 			told = true // Only a wait that does not end at the first look is announced.
 			return ready
@@ -199,10 +199,10 @@ func (r rollingRestart) awaitStandby(ctx context.Context) (*api.Status, error) {
 	if err != nil {
 		return nil, err
 	}
-	st, err := r.awaitChecks(ctx, r.id, "has not been checked yet", func(resource.Health) bool { return true })
+	st, err := r.AwaitChecks(ctx, r.id, "has not been checked yet", func(resource.Health) bool { return true })
 	if err == nil && !r.ready(st) {
 		err = fmt.Errorf(`%s has failed during the restart; see "haobox why %s"`,
-			shortName(r.role), shell.Word(shortName(r.role)))
+			ShortName(r.role), shell.Word(ShortName(r.role)))
 	}
 	return st, err
 }
@@ -220,7 +220,7 @@ func (r rollingRestart) ready(st *api.Status) bool {
 	}
 	node := role.Replication.SyncStandby
 	if node != "" {
-		return streams(role, node)
+		return Streams(role, node)
 	}
 	return !slices.ContainsFunc(st.Instances(r.id), func(c api.Service) bool {
 		return c.State.Running() && c.InstanceOn != role.OwnerName && !role.Replication.On(c.InstanceOn).Remote
@@ -234,9 +234,9 @@ func (r rollingRestart) proveNothingPending(ctx context.Context) error {
 		return err
 	}
 	for _, c := range st.Instances(r.id) {
-		if p := problemOf(checkOf(st, &c), postgres.PendingRestart); p.Text != "" {
+		if p := ProblemOf(CheckOf(st, &c), agents.PendingRestart); p.Text != "" {
 			return fmt.Errorf("all instances were restarted, but %s %s; run CHECKPOINT on the primary, "+
-				"and repeat this", shortName(c.Name), p.Text)
+				"and repeat this", ShortName(c.Name), p.Text)
 		}
 	}
 	return nil

@@ -21,15 +21,15 @@ type revision struct {
 	// service is its state at the beginning.
 	service *api.Service
 	// original is the service as the last edit has found it, and edited as that has left it.
-	original, edited definition
+	original, edited Definition
 }
 
 func (r *revision) edit(doc *xmldoc.Document) error {
-	d, err := find(doc, r.service.Name)
+	d, err := Find(doc, r.service.Name)
 	if err != nil {
 		return err
 	}
-	r.original, _ = find(doc.Clone(), r.service.Name) // The copy has it too.
+	r.original, _ = Find(doc.Clone(), r.service.Name) // The copy has it too.
 	err = r.spec.edit(d)
 	r.edited = d
 	return err
@@ -47,22 +47,22 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 			"specify what to change, such as --ip 10.0.0.6/24; see 'haobox service set --help'")
 	}
 	spec.resolveAliases(h.Node.Env.FS)
-	o := h.editor(ctx, in)
-	st, s, err := o.serviceStatus(ctx, in.Service)
+	o := h.Editor(ctx, in)
+	st, s, err := o.ServiceStatus(ctx, in.Service)
 	if err == nil {
-		s, err = o.settle(ctx, s.Name)
+		s, err = o.Settle(ctx, s.Name)
 	}
 	if err != nil {
 		return Result{}, err
 	}
 	r := &revision{Operator: o, spec: spec, service: s}
-	plan, err := o.change(ctx, spec, checkOnly, r.edit)
+	plan, err := o.Change(ctx, spec, CheckOnly, r.edit)
 	if err != nil {
 		return Result{}, err
 	}
 	if len(spec.displaced) > 0 { // A service that is stopped gets no question, and would lose them unseen.
 		o.Progress(fmt.Sprintf("this replaces %s; to keep what %s has, use --add",
-			strings.Join(spec.displaced, ", "), shortName(s.Name)))
+			strings.Join(spec.displaced, ", "), ShortName(s.Name)))
 	}
 	if len(plan.Interruptions) > 0 {
 		plan.Interruptions = append(plan.Interruptions, consequences(st, r.original, r.edited, plan.Interrupted)...)
@@ -73,10 +73,10 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 		return result, nil
 	}
 	if len(plan.Interruptions) > 0 {
-		if err := hindrance(st, s, withStart); err != nil {
+		if err := Hindrance(st, s, WithStart); err != nil {
 			return Result{}, err
 		}
-		if err := o.Confirm("Change "+shortName(s.Name)+"?", plan.Interruptions...); err != nil {
+		if err := o.Confirm("Change "+ShortName(s.Name)+"?", plan.Interruptions...); err != nil {
 			return Result{}, err
 		}
 	}
@@ -98,11 +98,11 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 // cluster rolls the change back. If it did not serve before, carryOut waits for its health only with mayRepair, which
 // says that the change could have fixed it.
 func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result, change api.Change, err error) {
-	change, err = r.change(ctx, r.spec, applyChange, r.edit)
+	change, err = r.Change(ctx, r.spec, ApplyChange, r.edit)
 	if err != nil {
 		return Result{}, change, err
 	}
-	was, wait := r.service, r.settle
+	was, wait := r.service, r.Settle
 	served := was.Unhealthy() == "" && was.Unproven() == "" // Its health was neither failing nor undecided.
 	mustServe := mayRepair || served
 	if was.Up() && mustServe {
@@ -120,8 +120,8 @@ func (r *revision) carryOut(ctx context.Context, mayRepair bool) (result Result,
 	case notRepaired && !checkRemoved:
 		return Result{}, change, fmt.Errorf("the change is active, but %w", unhealthy(now, ""))
 	case stoppedListening && r.spec.health == nil:
-		r.Progress("warning: " + shortName(now.Name) +
+		r.Progress("warning: " + ShortName(now.Name) +
 			` no longer listens on any port; "haobox config undo" rolls the change back`)
 	}
-	return resultOf(now, didChange), change, nil
+	return resultOf(now, DidChange), change, nil
 }

@@ -18,9 +18,9 @@ import (
 // mountBefore is a file system of a service before an edit.
 type mountBefore struct{ device, point, subdir, fstype, options string }
 
-func (d definition) mountsBefore() (all []mountBefore) {
-	for _, use := range d.uses("fs") {
-		e := d.resolve(use)
+func (d Definition) mountsBefore() (all []mountBefore) {
+	for _, use := range d.Uses("fs") {
+		e := d.Resolve(use)
 		all = append(all, mountBefore{
 			e.Get("device"), e.Get("mountpoint"), e.Get("subdir"), e.Get("fstype"), e.Get("options"),
 		})
@@ -30,7 +30,7 @@ func (d definition) mountsBefore() (all []mountBefore) {
 
 // shareDisks gives each directory on a shared device its subdir, after --fs has been applied. A disk that had subdirs
 // keeps them, even if only one directory is left.
-func (s *Spec) shareDisks(d definition, before []mountBefore) error {
+func (s *Spec) shareDisks(d Definition, before []mountBefore) error {
 	for _, wanted := range s.lists {
 		if wanted.Name == "netfs" {
 			if err := d.checkExport(wanted); err != nil {
@@ -41,16 +41,16 @@ func (s *Spec) shareDisks(d definition, before []mountBefore) error {
 			continue
 		}
 		device := wanted.Get("device")
-		uses := slices.DeleteFunc(d.uses("fs"), func(use *xmldoc.Element) bool {
-			return d.resolve(use).Get("device") != device
+		uses := slices.DeleteFunc(d.Uses("fs"), func(use *xmldoc.Element) bool {
+			return d.Resolve(use).Get("device") != device
 		})
 		earlier := slices.DeleteFunc(slices.Clone(before), func(m mountBefore) bool { return m.device != device })
 		wasSplit := slices.ContainsFunc(earlier, func(m mountBefore) bool { return m.subdir != "" })
 		if len(uses) == 1 && !wasSplit {
-			d.resolve(uses[0]).RemoveAttr(resource.AttrSubdir) // It was that of the disk which this one replaces.
+			d.Resolve(uses[0]).RemoveAttr(resource.AttrSubdir) // It was that of the disk which this one replaces.
 			continue
 		}
-		if s.olderMember {
+		if s.OlderMember {
 			return fmt.Errorf("%s can have several directories only when all nodes run this release of haobox", device)
 		}
 		if err := d.shareDisk(uses, earlier); err != nil {
@@ -61,7 +61,7 @@ func (s *Spec) shareDisks(d definition, before []mountBefore) error {
 }
 
 // shareDisk is shareDisks for the uses of one device. earlier are the mounts that it had before.
-func (d definition) shareDisk(uses []*xmldoc.Element, earlier []mountBefore) error {
+func (d Definition) shareDisk(uses []*xmldoc.Element, earlier []mountBefore) error {
 	for _, use := range uses {
 		d.inline(use)
 	}
@@ -90,8 +90,8 @@ func (d definition) shareDisk(uses []*xmldoc.Element, earlier []mountBefore) err
 }
 
 // inline moves the definition of a resource from <resources> to its only use.
-func (d definition) inline(use *xmldoc.Element) {
-	shared := d.resolve(use)
+func (d Definition) inline(use *xmldoc.Element) {
+	shared := d.Resolve(use)
 	if shared == use || d.otherUser(use) != "" {
 		return
 	}
@@ -104,9 +104,9 @@ func (d definition) inline(use *xmldoc.Element) {
 }
 
 // checkExport refuses a second mount of an NFS export in one service. Both directories would have the same files.
-func (d definition) checkExport(wanted *xmldoc.Element) error {
-	for _, use := range d.uses("netfs") {
-		e := d.resolve(use)
+func (d Definition) checkExport(wanted *xmldoc.Element) error {
+	for _, use := range d.Uses("netfs") {
+		e := d.Resolve(use)
 		sameExport := e.Get("host") == wanted.Get("host") && e.Get("export") == wanted.Get("export")
 		if sameExport && keyOf(e) != keyOf(wanted) {
 			return fmt.Errorf("%s and %s would show the same files of %s:%s; give each its own directory there",
@@ -139,10 +139,10 @@ func checkCollisions(old, now *xmldoc.Document) error {
 
 // ownerOf returns the service that has a resource with some value in an attribute, or "".
 func ownerOf(doc *xmldoc.Document, kind, attr, value string) string {
-	for _, d := range definitions(doc) {
-		hasValue := func(use *xmldoc.Element) bool { return d.resolve(use).Get(attr) == value }
-		if slices.ContainsFunc(d.uses(kind), hasValue) {
-			return d.name()
+	for _, d := range Definitions(doc) {
+		hasValue := func(use *xmldoc.Element) bool { return d.Resolve(use).Get(attr) == value }
+		if slices.ContainsFunc(d.Uses(kind), hasValue) {
+			return d.Name()
 		}
 	}
 	return ""

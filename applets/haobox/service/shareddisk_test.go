@@ -50,7 +50,7 @@ func TestCheckEdit_NamesTheOwner(t *testing.T) {
 			t.Fatal(err, specErr)
 		}
 		now := old.Clone()
-		if err := s.add(now, "shop"); err != nil {
+		if err := s.AddTo(now, "shop"); err != nil {
 			t.Fatal(err)
 		}
 		if err := s.checkEdit(old, now); err == nil || !strings.HasPrefix(err.Error(), want) {

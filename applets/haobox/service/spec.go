@@ -20,8 +20,8 @@ import (
 // Spec is what a person has said about a service. Its methods take the words of the command line, and refuse those
 // that are wrong in any cluster. In every list of attributes, an empty value removes the attribute.
 type Spec struct {
-	// olderMember says that a member runs release 0.4 or older, which refuses a file with stop_timeout.
-	olderMember bool
+	// OlderMember says that a member runs release 0.4 or older, which refuses a file with stop_timeout.
+	OlderMember bool
 	// repeated says that the service which add was to make exists already.
 	repeated bool
 	// attrs are those of the service itself.
@@ -43,7 +43,7 @@ type Spec struct {
 	// intended says which differences between the nodes the person accepts, or excludes from their comparison.
 	intended intended
 	// edited is not an input: each edit stores the service that it has changed here, for the checks that follow.
-	edited definition
+	edited Definition
 	// displaced is not an input either: it has the keys of the resources that lists have taken out in that edit.
 	displaced []string
 

@@ -109,8 +109,8 @@ func mismatched(node string, m verify.Mismatch) attempt {
 // tryOnEachNode moves a new service to each other node that may run it, and back. before has its server from before
 // the change. It sets result.Trials, and fails if the service does not work on one of them. The service stays in the
 // configuration then, because it works where it is, and may have taken data from clients.
-func (o Operator) tryOnEachNode(ctx context.Context, d definition, before footprints, result *Result) error {
-	st, s, err := o.serviceStatus(ctx, d.id())
+func (o Operator) tryOnEachNode(ctx context.Context, d Definition, before footprints, result *Result) error {
+	st, s, err := o.ServiceStatus(ctx, d.ID())
 	if err != nil {
 		return err
 	}
@@ -154,9 +154,9 @@ func (o Operator) tryOnEachNode(ctx context.Context, d definition, before footpr
 
 // plannedTrial says how the trial of a new service will interrupt it, if it will have one. A service that has copies
 // on several nodes, or a role that is promoted, has none, as nodesToTry explains.
-func (in Edit) plannedTrial(d definition) []string {
+func (in Edit) plannedTrial(d Definition) []string {
 	moves := len(allowedNodes(d))
-	hasInstances := d.info().Attributes["copies"] != "" || d.uses("promote") != nil
+	hasInstances := d.Info().Attributes["copies"] != "" || d.Uses("promote") != nil
 	if in.NoTrial || moves < 2 || hasInstances || !d.settings().Autostart {
 		return nil
 	}
@@ -165,8 +165,8 @@ func (in Edit) plannedTrial(d definition) []string {
 }
 
 // allowedNodes returns the nodes that may run a service, the preferred ones first.
-func allowedNodes(d definition) []string {
-	info := d.info()
+func allowedNodes(d Definition) []string {
+	info := d.Info()
 	// Only says that the failover domain is restricted, and Prefers lists its nodes.
 	names := slices.Clone(info.Prefers)
 	for _, n := range config.Decode(d.doc).Nodes {
@@ -179,7 +179,7 @@ func allowedNodes(d definition) []string {
 
 // nodesToTry returns the other nodes that may run a service. A clone has been started on its nodes already, and the
 // move of a promoted role would be a switchover of a database that is in use.
-func nodesToTry(st *api.Status, s *api.Service, d definition) []string {
+func nodesToTry(st *api.Status, s *api.Service, d Definition) []string {
 	hasInstances := st.Instances(s.Name) != nil || s.Replication != nil
 	if !s.Up() || hasInstances {
 		return nil
@@ -224,7 +224,7 @@ func (r *trialRun) try(ctx context.Context, node string) attempt {
 	ended := func(outcome Outcome, err error) attempt {
 		return attempt{Trial: Trial{Node: node, Outcome: outcome, Detail: withoutNode(err.Error(), node)}}
 	}
-	_, s, err := r.serviceStatus(ctx, r.first.Name)
+	_, s, err := r.ServiceStatus(ctx, r.first.Name)
 	if err == nil {
 		err = r.checkHarmless(ctx, node)
 	}
@@ -235,7 +235,7 @@ func (r *trialRun) try(ctx context.Context, node string) attempt {
 	if m := r.reference.Foresee(idle); m.ByHost {
 		return mismatched(node, m)
 	}
-	r.Progress(fmt.Sprintf("trying %s on %s", shortName(s.Name), node))
+	r.Progress(fmt.Sprintf("trying %s on %s", ShortName(s.Name), node))
 	// Any new failure fails the trial, even if the cluster recovers from it.
 	terms := verify.Terms{Failures: s.Failures, Strict: true}
 	if s.Application && s.Health.State != api.HealthPassing {
@@ -244,7 +244,7 @@ func (r *trialRun) try(ctx context.Context, node string) attempt {
 	if err := r.moveTo(ctx, node, terms); err != nil {
 		return ended(TrialFailed, err)
 	}
-	_, there, err := r.serviceStatus(ctx, s.Name)
+	_, there, err := r.ServiceStatus(ctx, s.Name)
 	if err != nil {
 		return ended(TrialUnproven, err)
 	}
@@ -276,7 +276,7 @@ func (r *trialRun) narrowReference(ctx context.Context) {
 	if r.goBack(ctx) != nil { // The trial repeats that, and reports the error.
 		return
 	}
-	_, s, err := r.serviceStatus(ctx, r.first.Name)
+	_, s, err := r.ServiceStatus(ctx, r.first.Name)
 	if err != nil {
 		return
 	}
@@ -293,14 +293,14 @@ func withoutNode(reason, node string) string {
 
 // checkHarmless fails unless rgmanager predicts that a move to the node succeeds, and interrupts no other service.
 func (r *trialRun) checkHarmless(ctx context.Context, node string) error {
-	plan, err := api.GetPlan.Call(ctx, r.daemons(), api.PlanRequest{Event: "relocate " + r.first.Name + " " + node})
+	plan, err := api.GetPlan.Call(ctx, r.Daemons(), api.PlanRequest{Event: "relocate " + r.first.Name + " " + node})
 	warning := api.WarningOf(plan, err) // An error becomes a warning too.
 	if warning != "" {
 		return errors.New(warning)
 	}
 	if !plan.Starts(r.first.Name, node) {
 		return errors.New(cmp.Or(plan.Reason, fmt.Sprintf(`that node cannot take it now; "haobox why %s" says why`,
-			shell.Word(shortName(r.first.Name)))))
+			shell.Word(ShortName(r.first.Name)))))
 	}
 	return nil
 }
@@ -308,15 +308,15 @@ func (r *trialRun) checkHarmless(ctx context.Context, node string) error {
 // moveTo moves the service to a node, and waits until it meets the terms there. MoveBack does that for any node.
 func (r *trialRun) moveTo(ctx context.Context, node string, terms verify.Terms) error {
 	terms.Unreached = r.unreached
-	mover := drain.Drainer{Daemons: r.daemons(), Clock: r.Clock, Limit: r.Wait}
+	mover := drain.Drainer{Daemons: r.Daemons(), Clock: r.Clock, Limit: r.Wait}
 	return mover.MoveBack(ctx, drain.Return{Service: r.first.Name, Nodes: []string{node}, Terms: terms})
 }
 
 // goBack returns the service to its first node, even if the command has been interrupted.
 func (r *trialRun) goBack(ctx context.Context) error {
 	ctx = context.WithoutCancel(ctx)
-	name, home := shortName(r.first.Name), r.first.OwnerName
-	s, err := r.settle(ctx, r.first.Name)
+	name, home := ShortName(r.first.Name), r.first.OwnerName
+	s, err := r.Settle(ctx, r.first.Name)
 	if err != nil {
 		return err
 	}
@@ -324,7 +324,7 @@ func (r *trialRun) goBack(ctx context.Context) error {
 		r.Progress(fmt.Sprintf("moving %s back to %s", name, home))
 	}
 	if s.DownAfterFailure() { // Its recovery policy may have disabled it.
-		return r.enable(ctx, s.Name, r.first.Owner)
+		return r.Enable(ctx, s.Name, r.first.Owner)
 	}
 	if err := r.moveTo(ctx, home, verify.Terms{}); err != nil {
 		return fmt.Errorf(`move %s back to %s after its trial: %w; see "haobox why %s"`,
@@ -338,7 +338,7 @@ func (r *trialRun) goHome(ctx context.Context) error {
 	if err := r.goBack(ctx); err != nil || ctx.Err() != nil {
 		return err
 	}
-	_, s, err := r.serviceStatus(ctx, r.first.Name)
+	_, s, err := r.ServiceStatus(ctx, r.first.Name)
 	if err != nil {
 		return err
 	}
@@ -346,10 +346,10 @@ func (r *trialRun) goHome(ctx context.Context) error {
 	seen, err := r.server.Await(ctx, s, want, r.Progress)
 	switch {
 	case errors.As(err, new(verify.FailedError)):
-		return fmt.Errorf("%s has failed after its trial: %w", shortName(s.Name), err)
+		return fmt.Errorf("%s has failed after its trial: %w", ShortName(s.Name), err)
 	case err == nil && want.Awaits(seen) != "":
 		return fmt.Errorf(`%s is back on %s after its trial, but has yet %s; see "haobox why %s"`,
-			shortName(s.Name), s.OwnerName, want.Awaits(seen), shell.Word(shortName(s.Name)))
+			ShortName(s.Name), s.OwnerName, want.Awaits(seen), shell.Word(ShortName(s.Name)))
 	}
 	return nil // Without a footprint, the status has shown all that can be shown.
 }

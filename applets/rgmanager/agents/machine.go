@@ -3,6 +3,7 @@ package agents
 import (
 	"context"
 
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform"
 )
@@ -61,6 +62,10 @@ type Kind struct {
 	// Examine checks, before a configuration is activated, what the action validate-all does not. It may be nil. Its
 	// error says why the resource could not start on this node. For a file system, it also returns the UUID.
 	Examine func(context.Context, Examination) (uuid string, err error)
+	// Diagnose returns what "haobox doctor" reports about a resource that may be running on this node. It may be nil.
+	Diagnose func(context.Context, platform.Env, Machine, *resource.Resource) []api.Finding
+	// Guarded lists the data that the agent guards on this node. It may be nil.
+	Guarded func(platform.FS) []Guarded
 }
 
 // Examination is the input of Kind.Examine. Call has the parameters of the resource, and logs nothing.

@@ -24,7 +24,7 @@ import (
 )
 
 // all are the agents with whatever they need from outside faked. An agent that needs no more than Kill comes from the
-// catalog, so that a new one is tested too. postgres has tests of its own, and promote does nothing.
+// catalog, so that a new one is tested too. promote does nothing.
 func all() []*agents.Agent {
 	kill := func(int, int) error { return nil }
 	faked := []*agents.Agent{
@@ -39,7 +39,7 @@ func all() []*agents.Agent {
 	}
 	for _, k := range Kinds() {
 		listed := slices.ContainsFunc(faked, func(a *agents.Agent) bool { return a.Type == k.Type })
-		if !listed && k.Type != "postgres" && k.Type != "promote" {
+		if !listed && k.Type != "promote" {
 			faked = append(faked, k.New(agents.Machine{Kill: kill}))
 		}
 	}

@@ -14,21 +14,35 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents/servers"
 	"github.com/haobox/haobox/applets/rgmanager/agents/storage"
 	"github.com/haobox/haobox/applets/rgmanager/agents/vm"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/platform"
 )
+
+// added are the agents of the optional features.
+var added []agents.Kind
+
+// Add adds the agents of a feature. It must come before any use of the catalog.
+func Add(more ...agents.Kind) { added = append(added, more...) }
 
 // Kinds returns the agents, sorted by the names of their programs, which are TYPE.sh. That is not the order of the
 // types: postgres-8.sh comes before postgres.sh.
 func Kinds() []agents.Kind {
-	all := append(slices.Clone(kinds),
-		agents.Kind{Type: "postgres", Summary: "a replicated PostgreSQL server", New: postgres.Agent})
+	all := slices.Concat(kinds, added)
 	slices.SortFunc(all, func(a, b agents.Kind) int { return strings.Compare(a.Type+".sh", b.Type+".sh") })
 	return all
 }
 
-// kinds are all agents but postgres, which the preflight check treats like an agent that is not built in (see
-// IsBuiltIn). New makes an agent only when it is needed, so the table costs nothing at the start of a process. Examine
-// is nil if the preflight has no check of its own for the type.
+// Guarded returns the data that any agent guards on this node.
+func Guarded(files platform.FS) (all []agents.Guarded) {
+	for _, k := range Kinds() {
+		if k.Guarded != nil {
+			all = append(all, k.Guarded(files)...)
+		}
+	}
+	return all
+}
+
+// kinds are the agents of the core. New makes an agent only when it is needed, so the table costs nothing at the start
+// of a process. Examine is nil if the preflight has no check of its own for the type.
 var kinds = []agents.Kind{
 	{Type: "apache", Summary: "an Apache HTTP server",
 		New: func(m agents.Machine) *agents.Agent { return servers.Apache(m.Kill, m.Client) }},

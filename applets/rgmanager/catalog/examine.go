@@ -24,7 +24,7 @@ func MayProvide(kind string) bool {
 }
 
 // IsBuiltIn reports whether kinds, the table of this program's agents, has a type of resource. That table leaves out
-// postgres, whose agent is checked like an external one: its file must be installed.
+// those of the features, which are checked like external ones: their files must be installed.
 func IsBuiltIn(kind string) bool {
 	return slices.ContainsFunc(kinds, func(k agents.Kind) bool { return k.Type == kind })
 }

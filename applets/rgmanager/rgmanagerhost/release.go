@@ -1,6 +1,6 @@
 //go:build linux
 
-// This file ends the guards of PostgreSQL data that have left cluster.conf. A guard keeps anybody but the cluster from
+// This file ends the guards of databases that have left cluster.conf. A guard keeps anybody but the cluster from
 // starting the server, so without this the data would stay unusable.
 
 package rgmanagerhost
@@ -12,7 +12,8 @@ import (
 	"io/fs"
 	"time"
 
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/rgmanager/agents"
+	"github.com/haobox/haobox/applets/rgmanager/catalog"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
@@ -69,11 +70,11 @@ func (h *daemonHost) watchGuards(changed <-chan struct{}) {
 // releaseGuards releases the data that no service uses, and returns why some are still guarded. It blocks, so it must
 // not be called in the daemon's event loop.
 func (h *daemonHost) releaseGuards(ctx context.Context) (found []api.Finding) {
-	for _, guarded := range postgres.ListGuarded(h.d.Env.FS) {
+	for _, guarded := range catalog.Guarded(h.d.Env.FS) {
 		var err error
 		for range platform.Poll(ctx, h.d.Env.Clock, releasePause, releaseLimit) {
 			err = h.releaseGuard(ctx, guarded)
-			if !errors.Is(err, errUnsettled) && !errors.Is(err, postgres.ErrInUse) {
+			if !errors.Is(err, errUnsettled) && !errors.Is(err, agents.ErrInUse) {
 				break
 			}
 		}
@@ -87,7 +88,7 @@ func (h *daemonHost) releaseGuards(ctx context.Context) (found []api.Finding) {
 
 // releaseGuard removes the guard from one data directory, unless the configuration still uses it. The server is left
 // as a standby if it may lack commits, or if its service continues with other data, as after an upgrade.
-func (h *daemonHost) releaseGuard(ctx context.Context, guarded postgres.Guarded) error {
+func (h *daemonHost) releaseGuard(ctx context.Context, guarded agents.Guarded) error {
 	conf := h.d.Conf()
 	used, continues := guarded.Configured(conf.Doc)
 	if used {

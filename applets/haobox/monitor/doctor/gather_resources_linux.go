@@ -3,16 +3,14 @@ package doctor
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"os"
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/rgmanager/catalog"
 	"github.com/haobox/haobox/applets/rgmanager/rivals"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -35,19 +33,15 @@ func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 	return func(f *Facts) { f.Rivals = append(found, databases...) }, nil
 }
 
-// databases examines the replicated PostgreSQL servers that run on this node.
+// databases has the agents of replicated databases examine their servers on this node.
 func (e examiner) databases(ctx context.Context, f *Facts) (found []api.Finding) {
 	m := agents.Machine{AsUser: proc.As, IsRoot: os.Geteuid() == 0}
-	for _, res := range f.resourcesOf("postgres") {
-		faults, err := postgres.Examine(ctx, e.env, m, res.Name(), postgres.LoginParams(res))
-		if err != nil {
-			found = append(found, api.Finding{Verdict: severity.Unknown,
-				Text: fmt.Sprintf("cannot check postgres:%s: %v", res.Name(), err)})
+	for _, k := range catalog.Kinds() {
+		if k.Diagnose == nil {
+			continue
 		}
-		for _, fault := range faults {
-			found = append(found, api.Finding{Verdict: severity.Problem,
-				Text: "postgres:" + res.Name() + ": " + fault,
-				Fix:  `see postgres.sh(8); to repair the role, repeat "haobox service add" on the primary`})
+		for _, res := range f.resourcesOf(k.Type) {
+			found = append(found, k.Diagnose(ctx, e.env, m, res)...)
 		}
 	}
 	return found

@@ -5,10 +5,14 @@ package clusterops
 import (
 	"context"
 	"errors"
+	"slices"
 	"strings"
 
+	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -20,6 +24,12 @@ func (h Handlers) ListSecrets(ctx context.Context, _ rpc.None) (Secrets, error) 
 
 // SetSecret stores a secret on all members.
 func (h Handlers) SetSecret(ctx context.Context, in SecretValue) (Secrets, error) {
+	if conf, err := localnode.RunningConfig(h.Node.Env); err == nil { // A secret may be set before there is a cluster.
+		if name := qnetd.CertificateOf(conf); name != "" && slices.Contains(config.CertificateSecrets(name), in.Name) {
+			return Secrets{}, rpc.Errorf(rpc.Invalid, "%s is a part of the quorum device's certificate; "+
+				`"haobox quorum device add %s --renew" replaces that`, in.Name, conf.Qdevice.Host)
+		}
+	}
 	return h.changeSecret(ctx, secrets.Change{Name: in.Name, Value: in.Value, Force: in.Force})
 }
 

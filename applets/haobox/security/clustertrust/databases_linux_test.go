@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/state"
 )
 
@@ -25,7 +25,7 @@ func TestEndedAsPrimary(t *testing.T) {
 		for node := range strings.FieldsSeq(tc.disabled) {
 			settings.Merge(state.Setting{Name: "service:d@" + node, What: state.SettingDisabled, On: true, MadeAt: 1})
 		}
-		if endedAsPrimary(settings, postgres.Guarded{Service: "d", Node: "n1"}) != tc.want {
+		if endedAsPrimary(settings, agents.Guarded{Service: "d", Node: "n1"}) != tc.want {
 			t.Errorf("%s: want %v", tc.name, tc.want)
 		}
 	}

@@ -16,9 +16,10 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/applets/feature/postgres"
 	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/applets/haobox/nodeapi/longop"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
@@ -51,7 +52,7 @@ var RestoreKind = longop.Kind[restoration]{
 		return r.askAgain(ctx, node)
 	},
 	Plan: func(run *longop.Run, r *restoration) longop.Plan {
-		r.run = run
+		r.Run = run
 		steps := []longop.Step{
 			{Name: "the recovery of the backup", Do: r.with(r.recover), Undo: r.with(abandon)},
 			r.stopStep(r.ownInstance(), r.with(r.noteStop)),
@@ -71,13 +72,13 @@ var RestoreKind = longop.Kind[restoration]{
 // Only the recovery shows what would be lost, and the cluster's lock must not be held while the user thinks. So there
 // are usually two calls. The first only recovers, and ends with the question. The second has the answer, and runs all
 // steps with the data that the first has recovered. If the user has agreed in advance, one call does both.
-func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Result, error) {
+func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (service.Result, error) {
 	if err := in.Check(); err != nil {
-		return Result{}, err
+		return service.Result{}, err
 	}
 	target, err := postgres.ParseTarget(in.To, time.Local)
 	if err != nil {
-		return Result{}, err
+		return service.Result{}, err
 	}
 	q := postgres.RestoreRequest{Target: target, Timeline: in.Timeline, Command: in.Command}
 	if in.Folder != "" {
@@ -88,7 +89,7 @@ func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Resul
 	if agreed {
 		title = "the restore of "
 	}
-	r, err := RestoreKind.Start(ctx, h.Node, title+shortName(in.Service),
+	r, err := RestoreKind.Start(ctx, h.Node, title+service.ShortName(in.Service),
 		func(ctx context.Context, r *restoration) error {
 			if err := r.prepare(ctx, h, in); err != nil {
 				return err
@@ -112,26 +113,26 @@ func (h Handlers) PostgresRestore(ctx context.Context, in RestoreRequest) (Resul
 // prepare checks that the service is a role with an instance on this node. It also takes over what the last restore
 // has recovered here, which the second call needs.
 func (r *restoration) prepare(ctx context.Context, h Handlers, in RestoreRequest) error {
-	o := h.operator(ctx, Request{Waiting: in.Waiting})
-	st, s, err := o.lookToAct(ctx, in.Service, withStart)
+	o := h.operator(ctx, in.Waiting)
+	st, s, err := o.LookToAct(ctx, in.Service, service.WithStart)
 	if err != nil {
 		return err
 	}
 	if s.Replication == nil {
-		return notARole(st, s)
+		return service.NotARole(st, s)
 	}
 	_, clone, err := findServer(ctx, h.Node, s.Name, s.Replication.Instances...)
 	if err != nil {
 		return err
 	}
-	r.procedure, r.Node = o.newProcedure(s.Name, clone), st.NodeName(st.Local)
+	r.Procedure, r.Node = o.NewProcedure(s.Name, clone), st.NodeName(st.Local)
 	if st.Service(r.ownInstance()) == nil {
-		return fmt.Errorf("%s has no instance on %s; run this on another node", shortName(clone), r.Node)
+		return fmt.Errorf("%s has no instance on %s; run this on another node", service.ShortName(clone), r.Node)
 	}
 	if _, last, err := RestoreKind.Last(h.Node.Env); err == nil && last.ownInstance() == r.ownInstance() {
 		r.Files = last.Files
 	}
-	return o.checkHost(ctx, st, s.ConfiguredName(), r.Node)
+	return checkHost(ctx, o, st, s.ConfiguredName(), r.Node)
 }
 
 // findServer returns the one resource of the type postgres in the services that a role promotes, and its service.
@@ -153,7 +154,7 @@ func findServer(
 	}
 	if count != 1 {
 		err = fmt.Errorf("%s promotes %d resources of the type postgres; a restore needs exactly one",
-			shortName(role), count)
+			service.ShortName(role), count)
 	}
 	return server, clone, err
 }
@@ -166,7 +167,7 @@ func (r *restoration) open(ctx context.Context, node clusterops.Local) (*postgre
 	}
 	params := paramsOf(server.Value, "data", "user", "password", "bindir", "config_file", "clone_command")
 	return postgres.NewRestore(node.Env, thisMachine(), server.Name(), params, postgres.RestoreRecord{
-		State: &r.Files, Save: func() error { return r.run.Save(ctx) },
+		State: &r.Files, Save: func() error { return r.Run.Save(ctx) },
 		Say: func(line string) { rpc.Progress(ctx, line) },
 	})
 }
@@ -174,7 +175,7 @@ func (r *restoration) open(ctx context.Context, node clusterops.Local) (*postgre
 // with gives a step the files of this node.
 func (r *restoration) with(step func(context.Context, *postgres.Restore) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		files, err := r.open(ctx, r.run.Node)
+		files, err := r.open(ctx, r.Run.Node)
 		if err != nil {
 			return err
 		}
@@ -189,20 +190,20 @@ func (r *restoration) recover(ctx context.Context, files *postgres.Restore) erro
 		return files.CheckRecovered()
 	}
 	if err := files.Recover(ctx, *r.request); err != nil {
-		return cmp.Or(ctx.Err(), fmt.Errorf("%s; %s is unchanged", config.WithoutPasswords(err.Error()), r.name()))
+		return cmp.Or(ctx.Err(), fmt.Errorf("%s; %s is unchanged", config.WithoutPasswords(err.Error()), r.Name()))
 	}
 	last := "It has replayed no commit since the backup."
 	if !r.Files.LastCommit.IsZero() {
 		last = "Its last commit is from " + r.Files.LastCommit.Local().Format("2006-01-02 15:04:05.000 -0700") + "."
 	}
-	r.run.Sayf("The recovery has reached its target, at %s. %s", r.Files.Fork, last)
-	r.run.Sayf("%s", files.Loss(ctx))
+	r.Run.Sayf("The recovery has reached its target, at %s. %s", r.Files.Fork, last)
+	r.Run.Sayf("%s", files.Loss(ctx))
 	r.question = rpc.Question{
-		ID: r.Files.ID(), Text: "Stop " + r.name() + ", and start it with the recovered data?",
+		ID: r.Files.ID(), Text: "Stop " + r.Name() + ", and start it with the recovered data?",
 		Plan: []string{
 			"If you say no, the recovered data stays in " + files.Folder() + " until you use or remove it.",
 			fmt.Sprintf("Warning: every later commit of %s is lost to its clients, on all nodes. "+
-				"The current data of %s is kept under another name.", r.name(), r.Node),
+				"The current data of %s is kept under another name.", r.Name(), r.Node),
 		},
 	}
 	return nil
@@ -230,15 +231,15 @@ func (r *restoration) askAgain(ctx context.Context, node clusterops.Local) error
 	if !r.Agreed || files.Promoted() {
 		return nil
 	}
-	_, role, err := Operator{Cluster: node}.serviceStatus(ctx, r.Role)
+	_, role, err := service.Operator{Cluster: node}.ServiceStatus(ctx, r.Role)
 	if err != nil {
 		return err
 	}
 	if role.State == api.ServiceDisabled && role.ChangedAt().Equal(r.Stopped) { // It has not run since.
 		return nil
 	}
-	return rpc.Confirm(ctx, rpc.Question{Word: r.name(), Text: fmt.Sprintf("Warning: %s may have run since the "+
-		"restore was interrupted, and those commits are lost too. Type %[1]s to continue:", r.name())})
+	return rpc.Confirm(ctx, rpc.Question{Word: r.Name(), Text: fmt.Sprintf("Warning: %s may have run since the "+
+		"restore was interrupted, and those commits are lost too. Type %[1]s to continue:", r.Name())})
 }
 
 func (r *restoration) install(ctx context.Context, files *postgres.Restore) error {
@@ -255,16 +256,16 @@ func (r *restoration) promote(ctx context.Context, files *postgres.Restore) erro
 		return fmt.Errorf("%s no longer has the recovered data; %s", r.Node, giveUp)
 	}
 	if files.Promoted() {
-		_, err := r.operator(ctx).bringUp(ctx, r.Role)
+		_, err := r.Operator(ctx).BringUp(ctx, r.Role)
 		return err
 	}
-	r.run.Sayf("starting the recovered data on %s", r.Node)
+	r.Run.Sayf("starting the recovered data on %s", r.Node)
 	return r.promoteOwn(ctx, r.Primary)
 }
 
 func (r *restoration) awaitStandbys(ctx context.Context) error {
 	// The adoption of an existing database waits for its standbys in the same way.
-	return (&adoption{Operator: r.operator(ctx), name: r.name(), cloneID: r.Clone}).awaitStandbys(ctx)
+	return (&adoption{Operator: r.Operator(ctx), name: r.Name(), cloneID: r.Clone}).awaitStandbys(ctx)
 }
 
 // finish returns when the database serves and its archive works. The archive can be checked only if this node is still
@@ -277,6 +278,6 @@ func (r *restoration) finish(ctx context.Context, files *postgres.Restore) error
 	if err != nil {
 		return err
 	}
-	r.run.Sayf("take a new backup now")
+	r.Run.Sayf("take a new backup now")
 	return files.Finish()
 }

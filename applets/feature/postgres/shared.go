@@ -18,8 +18,6 @@ import (
 const (
 	// SharedDigest names the checksum of the parameters "settings" and "hba" as an instance has last applied them.
 	SharedDigest = "the settings in cluster.conf"
-	// PendingRestart is the kind of problem of a server with settings that only a restart puts into effect.
-	PendingRestart = "pending-restart"
 	// SettingsNotInForce is the kind of problem of a server that lacks a setting or a rule, even after a restart.
 	SettingsNotInForce = "settings-not-in-force"
 )

@@ -111,10 +111,10 @@ func TestReal_PostgresSettings(t *testing.T) {
 	b.complains(SettingsNotInForce, "")
 
 	a.reconfig("settings", good+" max_files_per_process=500")
-	a.complains(PendingRestart, "for max_files_per_process")
+	a.complains(agents.PendingRestart, "for max_files_per_process")
 	a.complains(SettingsNotInForce, "")
 	a.reconfig("settings", good)
-	a.complains(PendingRestart, "")
+	a.complains(agents.PendingRestart, "")
 	a.sql("ALTER SYSTEM SET work_mem = '1MB'")
 	a.complains(SettingsNotInForce, "override cluster.conf: work_mem")
 	a.sql("ALTER SYSTEM RESET work_mem")
@@ -170,12 +170,12 @@ func TestReal_PostgresLimits(t *testing.T) {
 		n.reconfig("settings", low)
 		n.restartInstance()
 		n.shows("max_connections", "100")
-		n.complains(PendingRestart,
+		n.complains(agents.PendingRestart,
 			"max_connections, max_locks_per_transaction, max_wal_senders, max_worker_processes")
 	}
 	a.want(agents.OK, "promote", resource.Instance{})
 	a.shows("max_connections", "50")
-	a.complains(PendingRestart, "")
+	a.complains(agents.PendingRestart, "")
 	a.complains(SettingsNotInForce, "")
 	a.sql("INSERT INTO t VALUES (1)")
 	b.follows(a)

@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/haobox/haobox/applets/feature/postgres"
 	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/applets/rgmanager/agents"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/conf/secrets"
@@ -22,7 +22,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
-	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -43,26 +42,14 @@ func databasesUsing(conf *config.Config, secret string) []*resource.Resource {
 	})
 }
 
-// checkUsers refuses a value that something which uses the secret could not take: the quorum device or a database.
-func checkUsers(conf *config.Config, in clusterops.SecretValue) error {
-	if name := qnetd.CertificateOf(conf); name != "" && slices.Contains(config.CertificateSecrets(name), in.Name) {
-		return fmt.Errorf(`%s is a part of the quorum device's certificate; "haobox quorum device add %s --renew" `+
-			"replaces that", in.Name, conf.Qdevice.Host)
-	}
-	if len(databasesUsing(conf, in.Name)) > 0 {
-		return postgres.CheckPassword(in.Value)
-	}
-	return nil
-}
-
 // SetSecret is the handler of clusterops.SetSecret. It succeeds once no running server has the old value.
 func (h Handlers) SetSecret(ctx context.Context, in clusterops.SecretValue) (clusterops.Secrets, error) {
 	general := clusterops.Handlers{Node: h.Node}
 	conf, err := localnode.RunningConfig(h.Node.Env)
-	if err != nil { // A secret may be set before there is a cluster.
+	if err != nil || len(databasesUsing(conf, in.Name)) == 0 { // A secret may be set before there is a cluster.
 		return general.SetSecret(ctx, in)
 	}
-	if err := checkUsers(conf, in); err != nil {
+	if err := postgres.CheckPassword(in.Value); err != nil {
 		return clusterops.Secrets{}, rpc.Errorf(rpc.Invalid, "%v", err)
 	}
 	s, err := general.SetSecret(ctx, in)
@@ -70,7 +57,7 @@ func (h Handlers) SetSecret(ctx context.Context, in clusterops.SecretValue) (clu
 		return s, err
 	}
 	// Alone means that the cluster is not running on this node, so the other nodes do not have the value yet.
-	if s.Alone || len(databasesUsing(conf, in.Name)) == 0 {
+	if s.Alone {
 		return s, nil
 	}
 	return s, h.awaitPassword(ctx, conf, in.SecretName)

@@ -38,9 +38,6 @@ type Guarded struct {
 	WasPrimary bool `json:"was_primary,omitempty"`
 }
 
-// ErrInUse is why an instance that has not stopped yet keeps its guard.
-var ErrInUse = errors.New("it has not stopped")
-
 // guardLocks has a *sync.Mutex for each data folder. It orders a start and a release.
 var guardLocks sync.Map
 
@@ -92,11 +89,14 @@ func (g guard) register() error {
 }
 
 // ListGuarded returns the guarded data folders of this node. One whose record cannot be read keeps its guard.
-func ListGuarded(files platform.FS) (all []Guarded) {
+func ListGuarded(files platform.FS) (all []agents.Guarded) {
 	entries, _ := files.ReadDir(guardedFolder) // Most nodes have none.
 	for _, e := range entries {
 		if x, ok := readGuarded(files, guardedFolder+"/"+e.Name()); ok && path.Ext(e.Name()) == ".json" {
-			all = append(all, x)
+			all = append(all, agents.Guarded{
+				Data: x.Data, Service: x.Service, Node: x.Node, WasPrimary: x.WasPrimary,
+				Configured: x.Configured, Release: x.Release,
+			})
 		}
 	}
 	return all
@@ -124,15 +124,6 @@ func (x Guarded) Configured(doc *xmldoc.Document) (data, service bool) {
 		})
 	}
 	return data, service
-}
-
-// HasAllCommits reports whether these data should take writes after the end of their service. primary is the node that
-// the cluster has promoted last, or "" if there has been none.
-func (x Guarded) HasAllCommits(primary string) bool {
-	if primary == "" {
-		return x.WasPrimary
-	}
-	return primary == x.Node
 }
 
 // Release removes the guard, and returns a line for the administrator. The next start of the server is that of a
@@ -170,14 +161,14 @@ func (g guard) release(x Guarded, writable bool) (done bool, err error) {
 		return false, err // Its disk may be mounted later.
 	}
 	if g.call.ReadText(g.claimFile()) == g.data {
-		return false, ErrInUse
+		return false, agents.ErrInUse
 	}
 	if _, err := g.call.Env.FS.Stat(g.data + "/" + guardName); errors.Is(err, os.ErrNotExist) {
 		return false, g.call.Env.FS.Remove(g.recordFile()) // A person has removed it, and chosen the role.
 	}
 	// After a shortage of memory or descriptors, the list of the processes in the data folder may be incomplete.
 	if len(processes{g.action}.list().InData()) > 0 || g.call.Shortage() != nil {
-		return false, ErrInUse
+		return false, agents.ErrInUse
 	}
 	if writable {
 		err = g.dir.writeData("standby.signal", "") // An empty text removes the file.

@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/agents/servers"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/platform/pgsql"
@@ -220,7 +221,7 @@ func (cf settings) reportFaults(rows [][]string, found *resource.Health) {
 			"run ALTER SYSTEM RESET for each on that node, and reload the server")
 	}
 	if list := names("pending"); list != "" {
-		found.Problems = append(found.Problems, resource.Problem{Kind: PendingRestart, Minor: true,
+		found.Problems = append(found.Problems, resource.Problem{Kind: agents.PendingRestart, Minor: true,
 			Text: "has a pending restart for " + list, Remedy: `restart all instances with "haobox service restart"`})
 	}
 }

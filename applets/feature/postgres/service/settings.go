@@ -11,18 +11,15 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/feature/postgres"
+	"github.com/haobox/haobox/applets/haobox/service"
+	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
-
-// firstCheckWait is how long a started instance may go without a report of its server, before it counts as one whose
-// server does not run. Our choice: more than the interval of its checks.
-const firstCheckWait = 15 * time.Second
 
 // Shared is what cluster.conf has for all instances of a database.
 type Shared struct {
@@ -52,23 +49,23 @@ type SharedOnInstance struct {
 }
 
 // sharedServer finds the <postgres> of a database, by the name of its clone or of the service that promotes that. It
-// returns the clone and the element. That may only refer to a shared resource, so read its attributes through resolve.
-func sharedServer(doc *xmldoc.Document, name string) (definition, *xmldoc.Element, error) {
-	d, err := find(doc, name)
+// returns the clone and the element. That may only refer to a shared resource, so read its attributes through Resolve.
+func sharedServer(doc *xmldoc.Document, name string) (service.Definition, *xmldoc.Element, error) {
+	d, err := service.Find(doc, name)
 	if err != nil {
 		return d, nil, err
 	}
-	for _, clone := range append(d.promoted(), d) {
-		if servers := clone.uses("postgres"); len(servers) == 1 {
+	for _, clone := range append(d.Promoted(), d) {
+		if servers := clone.Uses("postgres"); len(servers) == 1 {
 			return clone, servers[0], nil
 		}
 	}
 	return d, nil, fmt.Errorf(`%s is not a replicated PostgreSQL service; "haobox service add --postgres" creates one`,
-		d.name())
+		d.Name())
 }
 
 // PostgresShow returns the shared settings and rules of a database, without secrets.
-func (h Handlers) PostgresShow(ctx context.Context, in Name) (Shared, error) {
+func (h Handlers) PostgresShow(ctx context.Context, in service.Name) (Shared, error) {
 	doc, err := h.Node.Config(ctx)
 	if err != nil {
 		return Shared{}, err
@@ -77,9 +74,9 @@ func (h Handlers) PostgresShow(ctx context.Context, in Name) (Shared, error) {
 	if err != nil {
 		return Shared{}, err
 	}
-	settings, settingsErr := postgres.ParseSettings(d.resolve(use).Get("settings"))
-	rules, rulesErr := postgres.ParseRules(d.resolve(use).Get("hba"))
-	list := Shared{Name: d.name(), Settings: []postgres.Setting{}, Rules: []string{}}
+	settings, settingsErr := postgres.ParseSettings(d.Resolve(use).Get("settings"))
+	rules, rulesErr := postgres.ParseRules(d.Resolve(use).Get("hba"))
+	list := Shared{Name: d.Name(), Settings: []postgres.Setting{}, Rules: []string{}}
 	redactor := config.RedactorOf(doc)
 	for _, s := range settings {
 		s.Value = redactor.Value("postgres", s.Name, s.Value)
@@ -150,24 +147,24 @@ func editRules(old string, add, remove []string) (string, error) {
 }
 
 // changeShared edits an attribute of a <postgres>, and waits until all running instances have taken it.
-func (o Operator) changeShared(
-	ctx context.Context, name, attr string, edit func(old string) (string, error),
+func changeShared(
+	ctx context.Context, o service.Operator, name, attr string, edit func(old string) (string, error),
 ) (result SharedResult, err error) {
 	// The edit sets these.
 	var id string
 	var wantedSum uint32
 	var hasSecret bool
-	result.Change, err = o.change(ctx, new(Spec), o.Options.Check, func(doc *xmldoc.Document) error {
+	result.Change, err = o.Change(ctx, new(service.Spec), o.Options.Check, func(doc *xmldoc.Document) error {
 		d, use, err := sharedServer(doc, name)
 		if err != nil {
 			return err
 		}
-		value, err := edit(d.resolve(use).Get(attr))
+		value, err := edit(d.Resolve(use).Get(attr))
 		if err == nil {
-			err = d.update(use, []xmldoc.Attr{{Name: attr, Value: value}})
+			err = d.Update(use, []xmldoc.Attr{{Name: attr, Value: value}})
 		}
-		server := d.resolve(use)
-		id, wantedSum = d.id(), postgres.SharedSum(server.Get("settings"), server.Get("hba"))
+		server := d.Resolve(use)
+		id, wantedSum = d.ID(), postgres.SharedSum(server.Get("settings"), server.Get("hba"))
 		// EditableValue hides passwords, so it changes only a value that has one.
 		hasSecret = slices.ContainsFunc(server.Attrs, func(a xmldoc.Attr) bool {
 			return config.EditableValue(server.Name, a.Name, a.Value) != a.Value
@@ -177,7 +174,7 @@ func (o Operator) changeShared(
 	if hasSecret && err == nil { // The nodes' test before a change is given no secrets.
 		o.Progress("warning: the resource has a secret, so the nodes cannot test the change before they apply it")
 	}
-	result.Name, result.Instances = shortName(id), []SharedOnInstance{}
+	result.Name, result.Instances = service.ShortName(id), []SharedOnInstance{}
 	if err != nil || o.Options.Check {
 		return result, err
 	}
@@ -185,85 +182,22 @@ func (o Operator) changeShared(
 	taken := func(h resource.Health) bool {
 		return slices.Contains(h.Digests, resource.Digest{Name: postgres.SharedDigest, Sum: wantedSum})
 	}
-	st, err := o.awaitChecks(ctx, id, "has not applied the change on all nodes", taken)
+	st, err := o.AwaitChecks(ctx, id, "has not applied the change on all nodes", taken)
 	if err != nil {
 		return result, err
 	}
 	var faults []string
 	for _, c := range st.Instances(id) {
-		h := checkOf(st, &c)
+		h := service.CheckOf(st, &c)
 		result.Instances = append(result.Instances, SharedOnInstance{
-			Node: c.InstanceOn, Running: taken(h), Pending: problemOf(h, postgres.PendingRestart).Text,
+			Node: c.InstanceOn, Running: taken(h), Pending: service.ProblemOf(h, agents.PendingRestart).Text,
 		})
-		if p := problemOf(h, postgres.SettingsNotInForce); p.Text != "" {
-			faults = append(faults, shortName(c.Name)+" "+p.Text+"; "+p.Remedy)
+		if p := service.ProblemOf(h, postgres.SettingsNotInForce); p.Text != "" {
+			faults = append(faults, service.ShortName(c.Name)+" "+p.Text+"; "+p.Remedy)
 		}
 	}
 	if faults != nil {
 		err = errors.New("cluster.conf has the change, but " + strings.Join(faults, "; and "))
 	}
 	return result, err
-}
-
-// primaryService returns the service that promotes the synchronous instances of a clone, or nil.
-func primaryService(st *api.Status, id string) *api.Service {
-	for i, s := range st.Services {
-		synchronous := s.Replication != nil && s.Replication.Synchronous
-		if synchronous && slices.Contains(s.Replication.Instances, id) {
-			return &st.Services[i]
-		}
-	}
-	return nil
-}
-
-// checkOf returns what the last check of a started instance has seen.
-func checkOf(st *api.Status, c *api.Service) resource.Health {
-	if role := primaryService(st, c.InstanceOf); role != nil && c.Up() {
-		return role.Replication.On(c.InstanceOn).Health
-	}
-	return resource.Health{}
-}
-
-// problemOf returns the first problem of a kind, or the zero value.
-func problemOf(h resource.Health, kind string) resource.Problem {
-	if i := slices.IndexFunc(h.Problems, func(p resource.Problem) bool { return p.Kind == kind }); i >= 0 {
-		return h.Problems[i]
-	}
-	return resource.Problem{}
-}
-
-// awaitChecks waits until the last check of each instance with a running server is good. what completes the error of a
-// timeout, as in "has not applied the change on all nodes".
-func (o Operator) awaitChecks(
-	ctx context.Context, id, what string, good func(resource.Health) bool,
-) (*api.Status, error) {
-	began := o.Clock.Now()
-	isPending := func(st *api.Status, instance *api.Service) bool {
-		health := checkOf(st, instance)
-		if health.Digests != nil { // Only the check of a running server reports digests.
-			return !good(health)
-		}
-		// Give a server time for its first check, but not so long that a short --wait would run out.
-		return instance.State.Running() && o.Clock.Now().Sub(began) < min(firstCheckWait, o.Wait/2)
-	}
-	return o.awaitStatus(ctx, id, what, func(st *api.Status) bool {
-		for _, instance := range st.Instances(id) {
-			if isPending(st, &instance) {
-				return false
-			}
-		}
-		return true
-	})
-}
-
-// awaitStatus waits until done accepts the state of the cluster. If the time runs out, the error names the service id,
-// followed by what.
-func (o Operator) awaitStatus(ctx context.Context, id, what string, done func(*api.Status) bool) (*api.Status, error) {
-	for range o.poll(ctx) {
-		st, err := o.status(ctx)
-		if err != nil || done(st) {
-			return st, err
-		}
-	}
-	return nil, o.gaveUp(ctx, id, what)
 }

@@ -1,4 +1,4 @@
-package haobox
+package postgrescmd
 
 import (
 	"cmp"
@@ -7,6 +7,8 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	pgservice "github.com/haobox/haobox/applets/feature/postgres/service"
+	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/util/shell"
@@ -15,8 +17,8 @@ import (
 // sharedFlags returns more, and the options of all commands that change the shared configuration of a database. That
 // is the settings and the pg_hba.conf rules which cluster.conf holds for the primary and all standbys.
 func sharedFlags(more ...cli.Flag) []cli.Flag {
-	return append(more, dryRunFlag(), jsonFlag(),
-		serviceWait(service.DefaultWait, "the instances"),
+	return append(more, haobox.DryRunFlag(), haobox.JSONFlag(),
+		haobox.ServiceWait(service.DefaultWait, "the instances"),
 		&cli.BoolFlag{Name: "force", Usage: "change cluster.conf even if a node reports a problem"})
 }
 
@@ -29,18 +31,18 @@ func (pc postgresCommands) postgresSet() *cli.Command {
 			"setting, so that postgresql.conf applies again. All nodes validate the values first. " +
 			"Nothing is restarted; the command reports where a restart is pending.",
 		Flags: sharedFlags(),
-		Action: action(1, anyNumber, func(c *cli.Context) error {
+		Action: haobox.Action(1, haobox.AnyNumber, func(c *cli.Context) error {
 			if c.NArg() > 1 {
-				r, err := call(c, pc.connection, service.PostgresSet, service.SettingsChange{
-					Name: serviceName(c), Settings: c.Args().Tail(),
-					ChangeOptions: changeOptions(c), Waiting: waiting(c),
+				r, err := haobox.Call(c, pc.Session, pgservice.PostgresSet, pgservice.SettingsChange{
+					Name: haobox.ServiceName(c), Settings: c.Args().Tail(),
+					ChangeOptions: haobox.ChangeOptions(c), Waiting: haobox.Waiting(c),
 				})
 				if err != nil {
 					return err
 				}
 				return pc.printShared(c, r)
 			}
-			list, err := call(c, pc.connection, service.PostgresShow, serviceName(c))
+			list, err := haobox.Call(c, pc.Session, pgservice.PostgresShow, haobox.ServiceName(c))
 			if err != nil {
 				return err
 			}
@@ -48,7 +50,7 @@ func (pc postgresCommands) postgresSet() *cli.Command {
 			for _, s := range list.Settings {
 				text += s.String() + "\n"
 			}
-			return pc.result(c, list, cmp.Or(text, "cluster.conf has no settings for "+list.Name+".\n"))
+			return pc.Result(c, list, cmp.Or(text, "cluster.conf has no settings for "+list.Name+".\n"))
 		}),
 	}
 }
@@ -66,34 +68,34 @@ func (pc postgresCommands) postgresHBA() *cli.Command {
 		Description: "Example: haobox postgres hba db --add 'host shop shop 10.0.0.0/24 scram-sha-256'\n\nThese " +
 			"rules follow each node's own, and the first match wins. All nodes validate them first.",
 		Flags: sharedFlags(collect("add", "append this line", &add), collect("remove", "remove this line", &remove)),
-		Action: action(1, 1, func(c *cli.Context) error {
+		Action: haobox.Action(1, 1, func(c *cli.Context) error {
 			if len(add) > 0 || len(remove) > 0 {
-				r, err := call(c, pc.connection, service.PostgresHBA, service.RulesChange{
-					Name: serviceName(c), Add: add, Remove: remove,
-					ChangeOptions: changeOptions(c), Waiting: waiting(c),
+				r, err := haobox.Call(c, pc.Session, pgservice.PostgresHBA, pgservice.RulesChange{
+					Name: haobox.ServiceName(c), Add: add, Remove: remove,
+					ChangeOptions: haobox.ChangeOptions(c), Waiting: haobox.Waiting(c),
 				})
 				if err != nil {
 					return err
 				}
 				return pc.printShared(c, r)
 			}
-			list, err := call(c, pc.connection, service.PostgresShow, serviceName(c))
+			list, err := haobox.Call(c, pc.Session, pgservice.PostgresShow, haobox.ServiceName(c))
 			if err != nil {
 				return err
 			}
 			none := "cluster.conf has no pg_hba.conf rules for " + list.Name + "."
-			return pc.result(c, list, cmp.Or(strings.Join(list.Rules, "\n"), none)+"\n")
+			return pc.Result(c, list, cmp.Or(strings.Join(list.Rules, "\n"), none)+"\n")
 		}),
 	}
 }
 
 // printShared prints how far each instance has applied a change of the shared configuration.
-func (pc postgresCommands) printShared(c *cli.Context, r service.SharedResult) error {
+func (pc postgresCommands) printShared(c *cli.Context, r pgservice.SharedResult) error {
 	switch {
 	case c.Bool("dry-run") && r.Change.Changed:
-		return pc.result(c, r, changeText(r.Change)+"All nodes accept the change; nothing was done.\n")
+		return pc.Result(c, r, haobox.ChangeText(r.Change)+"All nodes accept the change; nothing was done.\n")
 	case c.Bool("dry-run"):
-		return pc.result(c, r, r.Name+" is already configured that way; nothing would change.\n")
+		return pc.Result(c, r, r.Name+" is already configured that way; nothing would change.\n")
 	}
 	text, advice := "", ""
 	for _, instance := range r.Instances {
@@ -106,5 +108,5 @@ func (pc postgresCommands) printShared(c *cli.Context, r service.SharedResult) e
 		}
 		text += fmt.Sprintf("%s@%s %s.\n", r.Name, instance.Node, state)
 	}
-	return pc.result(c, r, text+advice)
+	return pc.Result(c, r, text+advice)
 }

@@ -1,9 +1,10 @@
-package haobox
+package postgrescmd
 
 import (
 	"github.com/urfave/cli/v2"
 
-	"github.com/haobox/haobox/applets/haobox/service"
+	pgservice "github.com/haobox/haobox/applets/feature/postgres/service"
+	"github.com/haobox/haobox/applets/haobox"
 )
 
 // postgresRestore is "haobox postgres restore".
@@ -21,16 +22,16 @@ func (pc postgresCommands) postgresRestore() *cli.Command {
 			&cli.StringFlag{Name: "from", Usage: "a `DIR` into which you have already restored the backup"},
 			&cli.Uint64Flag{Name: "timeline", DefaultText: "the current timeline",
 				Usage: "the `NUMBER` of the timeline that contains the target"},
-		}, serviceFlags("")...), // "" leaves out --force.
-		Action: action(1, 1, func(c *cli.Context) error {
+		}, haobox.ServiceFlags("")...), // "" leaves out --force.
+		Action: haobox.Action(1, 1, func(c *cli.Context) error {
 			// The operation checks the path, but it would take an empty one for an absent --from.
 			if c.IsSet("from") && c.String("from") == "" {
-				return usage(c, "--from needs an absolute path")
+				return haobox.Usage(c, "--from needs an absolute path")
 			}
-			printResult := pc.serviceResult(c)
-			return printResult(callLong(c, pc.connection, service.PostgresRestore, service.RestoreRequest{
-				Name: serviceName(c), To: c.String("to"), Timeline: c.Uint64("timeline"), Folder: c.String("from"),
-				Command: c.String("command"), Waiting: waiting(c),
+			printResult := pc.ServiceResult(c)
+			return printResult(haobox.CallLong(c, pc.Session, pgservice.PostgresRestore, pgservice.RestoreRequest{
+				Name: haobox.ServiceName(c), To: c.String("to"), Timeline: c.Uint64("timeline"),
+				Folder: c.String("from"), Command: c.String("command"), Waiting: haobox.Waiting(c),
 			}))
 		}),
 	}

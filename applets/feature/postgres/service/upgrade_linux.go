@@ -10,8 +10,9 @@ import (
 	"context"
 	"fmt"
 
+	"github.com/haobox/haobox/applets/feature/postgres"
 	"github.com/haobox/haobox/applets/haobox/nodeapi/longop"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -47,7 +48,7 @@ var UpgradeKind = longop.Kind[upgrading]{
 		Name: "postgres-upgrade", Permission: PostgresUpgrade.Permission, OnLoss: longop.Fail, Pinned: true,
 	},
 	Plan: func(run *longop.Run, u *upgrading) longop.Plan {
-		u.run = run
+		u.Run = run
 		return longop.Plan{Steps: []longop.Step{
 			u.stopStep(u.Clone, nil),
 			{Name: "the conversion of the data", Do: u.withFiles(u.convert), Undo: u.withFiles(u.discard)},
@@ -64,37 +65,37 @@ var UpgradeKind = longop.Kind[upgrading]{
 }
 
 // PostgresUpgrade upgrades a database whose primary is on this node, after the user has confirmed that.
-func (h Handlers) PostgresUpgrade(ctx context.Context, in UpgradeRequest) (Result, error) {
-	o := h.operator(ctx, Request{Waiting: in.Waiting})
-	u, err := UpgradeKind.Start(ctx, h.Node, "the upgrade of "+shortName(in.Service),
+func (h Handlers) PostgresUpgrade(ctx context.Context, in UpgradeRequest) (service.Result, error) {
+	o := h.operator(ctx, in.Waiting)
+	u, err := UpgradeKind.Start(ctx, h.Node, "the upgrade of "+service.ShortName(in.Service),
 		func(ctx context.Context, u *upgrading) error { return u.prepare(ctx, o, h.Node.Env, in) })
 	// Start always returns the state. It has a run only if the steps have begun. A failure past the point of no
 	// return, or in an Undo, leaves the operation unfinished. So one that has failed and is finished has been undone.
-	undone := err != nil && u.run != nil && !u.run.Operation().Unfinished()
+	undone := err != nil && u.Run != nil && !u.Run.Operation().Unfinished()
 	if undone {
-		err = fmt.Errorf("upgrade %s: %w; it is running with the old version again", u.name(), err)
+		err = fmt.Errorf("upgrade %s: %w; it is running with the old version again", u.Name(), err)
 	}
 	return u.result, err
 }
 
 // prepare checks that the upgrade is possible, fills in u, and asks the user to confirm. It stops nothing yet.
-func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, in UpgradeRequest) error {
-	db, err := o.findReplicated(ctx, in.Service)
+func (u *upgrading) prepare(ctx context.Context, o service.Operator, env platform.Env, in UpgradeRequest) error {
+	db, err := findReplicated(ctx, o, in.Service)
 	if err != nil {
 		return err
 	}
-	st, role, err := o.lookRunning(ctx, db.role)
+	st, role, err := o.LookRunning(ctx, db.role)
 	if err != nil {
 		return err
 	}
-	u.procedure = o.newProcedure(db.role, db.clone)
+	u.Procedure = o.NewProcedure(db.role, db.clone)
 	u.Node, u.Version = st.NodeName(st.Local), in.Version
 	if role.OwnerName != u.Node {
-		return fmt.Errorf("the primary of %s is on %s; run this there", u.name(), role.OwnerName)
+		return fmt.Errorf("the primary of %s is on %s; run this there", u.Name(), role.OwnerName)
 	}
 	for _, instance := range st.Instances(db.clone) {
 		// The cluster must be free to stop and start it: not in maintenance mode, locked or frozen.
-		if err := hindrance(st, &instance, withStart); err != nil {
+		if err := service.Hindrance(st, &instance, service.WithStart); err != nil {
 			return err
 		}
 		if instance.InstanceOn == u.Node {
@@ -119,7 +120,7 @@ func (u *upgrading) prepare(ctx context.Context, o Operator, env platform.Env, i
 	}
 	return o.Confirm(fmt.Sprintf("This stops %s on all nodes while pg_upgrade copies %s to %s. "+
 		"Then it starts %[1]s with PostgreSQL %[4]s, and rebuilds the standbys. The old data is kept.\nUpgrade it?",
-		u.name(), u.Old["data"], files.Data, u.Version))
+		u.Name(), u.Old["data"], files.Data, u.Version))
 }
 
 // open returns the folders and programs of both versions on this node.
@@ -131,7 +132,7 @@ func (u *upgrading) open(env platform.Env) (*postgres.Upgrade, error) {
 // withFiles adapts a step that needs the result of open.
 func (u *upgrading) withFiles(step func(context.Context, *postgres.Upgrade) error) func(context.Context) error {
 	return func(ctx context.Context) error {
-		files, err := u.open(u.run.Node.Env)
+		files, err := u.open(u.Run.Node.Env)
 		if err != nil {
 			return err
 		}
@@ -142,9 +143,9 @@ func (u *upgrading) withFiles(step func(context.Context, *postgres.Upgrade) erro
 // stoppedInstance returns the status of this node's instance. It fails if that is no longer disabled, or if another
 // node has become the primary. The second error takes precedence, because it means that commits would be lost.
 func (u *upgrading) stoppedInstance(ctx context.Context) (*api.Service, error) {
-	_, own, err := u.operator(ctx).serviceStatus(ctx, u.ownInstance())
+	_, own, err := u.Operator(ctx).ServiceStatus(ctx, u.ownInstance())
 	if err == nil && own.State != api.ServiceDisabled {
-		err = fmt.Errorf("%s was started in the meantime", shortName(own.Name))
+		err = fmt.Errorf("%s was started in the meantime", service.ShortName(own.Name))
 	}
 	if primaryErr := u.checkPrimary(ctx, u.Node); primaryErr != nil {
 		return own, primaryErr
@@ -161,7 +162,7 @@ func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error 
 	if err != nil {
 		return err
 	}
-	say := u.operator(ctx).Progress
+	say := u.Operator(ctx).Progress
 	say("converting the data")
 	if err := files.Run(ctx, u.Options, say); err != nil {
 		return err
@@ -172,7 +173,7 @@ func (u *upgrading) convert(ctx context.Context, files *postgres.Upgrade) error 
 	after, err := u.stoppedInstance(ctx)
 	// The instance may have been started and disabled again during the conversion.
 	if err == nil && !after.ChangedAt().Equal(before.ChangedAt()) {
-		err = fmt.Errorf("%s was started in the meantime", shortName(after.Name))
+		err = fmt.Errorf("%s was started in the meantime", service.ShortName(after.Name))
 	}
 	return err
 }
@@ -203,8 +204,8 @@ func (u *upgrading) checkUnused(ctx context.Context, files *postgres.Upgrade) er
 
 // discard undoes convert.
 func (u *upgrading) discard(ctx context.Context, files *postgres.Upgrade) error {
-	o := u.operator(ctx)
-	db, err := o.findReplicated(ctx, u.Role)
+	o := u.Operator(ctx)
+	db, err := findReplicated(ctx, o, u.Role)
 	if err != nil {
 		return err
 	}
@@ -216,7 +217,7 @@ func (u *upgrading) discard(ctx context.Context, files *postgres.Upgrade) error 
 	}
 	// Save this first, so that a later leader does not take half-removed data for complete.
 	u.Converted = postgres.Checkpoints{}
-	if err := u.run.Save(ctx); err != nil {
+	if err := u.Run.Save(ctx); err != nil {
 		return err
 	}
 	return files.Discard(ctx, o.Progress)
@@ -238,20 +239,20 @@ func (u *upgrading) configureOld(ctx context.Context, files *postgres.Upgrade) e
 
 // configure makes the resource name the files of one version.
 func (u *upgrading) configure(ctx context.Context, values map[string]string) error {
-	o := u.operator(ctx)
+	o := u.Operator(ctx)
 	// Force the change even if a standby's node lacks something, so that the primary does not stay down. The rebuild
 	// of that standby reports what is missing.
 	o.Options.Force = true
-	_, err := o.change(ctx, new(Spec), applyChange, func(doc *xmldoc.Document) error {
+	_, err := o.Change(ctx, new(service.Spec), service.ApplyChange, func(doc *xmldoc.Document) error {
 		clone, use, err := sharedServer(doc, u.Clone)
 		if err != nil {
 			return err
 		}
 		for _, name := range []string{"data", "config_file", "bindir"} {
 			if values[name] == "" {
-				clone.resolve(use).RemoveAttr(name)
+				clone.Resolve(use).RemoveAttr(name)
 			} else {
-				clone.resolve(use).SetAttr(name, values[name])
+				clone.Resolve(use).SetAttr(name, values[name])
 			}
 		}
 		return nil
@@ -268,15 +269,15 @@ func (u *upgrading) promote(ctx context.Context, files *postgres.Upgrade) error 
 	if err := u.promoteOwn(ctx, u.Node); err != nil {
 		return err
 	}
-	u.run.Sayf("%s is running with PostgreSQL %s", u.name(), u.Version)
+	u.Run.Sayf("%s is running with PostgreSQL %s", u.Name(), u.Version)
 	return nil
 }
 
 // rebuildStandbys rebuilds those that do not follow the new primary yet, and goes on after a failure. It returns the
 // first failure, and reports later ones as progress.
 func (u *upgrading) rebuildStandbys(ctx context.Context) (first error) {
-	o := u.operator(ctx)
-	db, err := o.findReplicated(ctx, u.Role)
+	o := u.Operator(ctx)
+	db, err := findReplicated(ctx, o, u.Role)
 	if err != nil {
 		return err
 	}
@@ -290,12 +291,12 @@ func (u *upgrading) rebuildStandbys(ctx context.Context) (first error) {
 		if instance == nil {
 			continue // It has been removed from the configuration.
 		}
-		upgraded := node == role.OwnerName || streams(role, node)
+		upgraded := node == role.OwnerName || service.Streams(role, node)
 		if instance.Up() && upgraded {
 			continue
 		}
 		if err := (rebuilding{Operator: o, replicated: db, node: node}).run(ctx); err != nil {
-			err = fmt.Errorf("%s is upgraded, but its standby on %s is not: %w", u.name(), node, err)
+			err = fmt.Errorf("%s is upgraded, but its standby on %s is not: %w", u.Name(), node, err)
 			if first != nil {
 				o.Progress(err.Error())
 			}

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/haobox/haobox/applets/feature/postgres"
 	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/applets/haobox/nodeapi/longop"
 	"github.com/haobox/haobox/applets/rgmanager/agents"
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
@@ -38,7 +38,7 @@ func TestUpgrade_NoticesAServer(t *testing.T) {
 		write("/"+version+"/main/control", control)
 	}
 	u := new(upgrading)
-	u.run = &longop.Run{Node: clusterops.Local{Node: daemon.NewConfigApply(env)}}
+	u.Run = &longop.Run{Node: clusterops.Local{Node: daemon.NewConfigApply(env)}}
 	m := agents.Machine{AsUser: func(_ platform.Rights, f func() error) error { return f() }}
 	files, err := postgres.NewUpgrade(env, m, "db", []agents.Param{{Name: "data", Value: "/15/main"}}, "17")
 	if err == nil {

@@ -10,6 +10,11 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 )
 
+// Kind is the row of this agent in the catalog.
+var Kind = agents.Kind{
+	Type: "postgres", Summary: "a replicated PostgreSQL server", New: Agent, Diagnose: diagnose, Guarded: ListGuarded,
+}
+
 // These limits are our choice.
 const (
 	// startWait is how long a start waits for the first connection. A server may need longer, for its recovery or

@@ -15,7 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/haobox/haobox/applets/rgmanager/postgres"
+	"github.com/haobox/haobox/applets/feature/postgres"
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/applets/rgmanager/rivals"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
@@ -39,10 +40,10 @@ const (
 
 // adoption is one call of AddPostgres. Its Operator provides the steps that all commands for services share.
 type adoption struct {
-	Operator
+	service.Operator
 	env platform.Env
 	// spec has the resources and options that the user wants for the role.
-	spec *Spec
+	spec *service.Spec
 	// name is that of the role, and data is the server's data directory.
 	name, data string
 	// node is this node.
@@ -54,8 +55,6 @@ type adoption struct {
 	cloneID string
 	// doc is the configuration as the last edit has left it.
 	doc *xmldoc.Document
-	// offer is a question for the user about opening the port of the instances in the firewall, or nil.
-	offer *Offer
 }
 
 // id, clone and secret return the full names of the role and the clone, and the name of the replication password.
@@ -66,59 +65,61 @@ func (a *adoption) secret() string { return "postgres-" + strings.ReplaceAll(a.n
 // AddPostgres replicates the server that runs in a data folder of this node. The service is its primary, with
 // the given resources. It returns when all standbys stream, and one of them can take over. After a failure, the
 // same call can be repeated, and continues the work.
-func (h Handlers) AddPostgres(ctx context.Context, in PostgresAddition) (Result, error) {
-	spec, err := in.newSpec()
+func (h Handlers) AddPostgres(ctx context.Context, in service.PostgresAddition) (service.Result, error) {
+	spec, err := in.NewSpec()
 	if err != nil {
-		return Result{}, err
+		return service.Result{}, err
 	}
-	o, env, name, data := h.editor(ctx, in.Edit), h.Node.Env, in.Service, in.Data
+	o, env, name, data := service.Handlers(h).Editor(ctx, in.Edit), h.Node.Env, in.Service, in.Data
 	a := &adoption{Operator: o, env: env, spec: spec, name: name, data: path.Clean(data)}
 	if !path.IsAbs(data) {
-		return Result{}, fmt.Errorf("'%s' is not an absolute path; give the data directory of the server", data)
+		return service.Result{},
+			fmt.Errorf("'%s' is not an absolute path; give the data directory of the server", data)
 	}
-	st, err := o.status(ctx)
+	st, err := o.Status(ctx)
 	if err == nil {
-		err = hindrance(st, nil, withStart) // In maintenance mode, or with locked services, nothing would start.
+		// In maintenance mode, or with locked services, nothing would start.
+		err = service.Hindrance(st, nil, service.WithStart)
 	}
 	if err == nil {
-		err = CheckName(name + cloneSuffix)
+		err = service.CheckName(name + cloneSuffix)
 	}
 	if err == nil {
 		err = secrets.CheckName(a.secret())
 	}
 	if err == nil {
 		var self api.Self
-		self, err = api.GetSelf.Call(ctx, o.daemons())
+		self, err = api.GetSelf.Call(ctx, o.Daemons())
 		a.node = self.Name
 	}
 	if err == nil {
-		err = in.checkRecipient(ctx, a.node)
+		err = checkRecipient(ctx, in, a.node)
 	}
 	if err != nil {
-		return Result{}, err
+		return service.Result{}, err
 	}
 	// This check only refuses early, with better advice. So an unreadable file skips it.
 	if conf, err := config.Load(env.FS, config.Path); err == nil && localnode.SecretKey(env, conf) == nil {
-		return Result{}, errors.New(`the nodes have no key to share the database's password with; ` +
+		return service.Result{}, errors.New(`the nodes have no key to share the database's password with; ` +
 			`run "haobox security key" first`)
 	}
-	spec.olderMember = st.OlderMember
+	spec.OlderMember = st.OlderMember
 	exists := st.Service(a.id()) != nil
 	if err := a.openServer(ctx, exists); err != nil {
-		return Result{}, err
+		return service.Result{}, err
 	}
 	defer a.server.Close()
 	// The edit is tried first without being applied, so that a refusal comes before any change to the server.
-	change, err := o.change(ctx, spec, checkOnly, a.edit)
+	change, err := o.Change(ctx, spec, service.CheckOnly, a.edit)
 	if err != nil || o.Options.Check {
-		return Result{Name: name, Changed: change.Changed, Change: &change}, err
+		return service.Result{Name: name, Changed: change.Changed, Change: &change}, err
 	}
 	return a.carryOut(ctx, change)
 }
 
 // checkRecipient refuses a request that may not be meant for the node own. A console, such as luci, may have reached
 // any node, and packages create a database in the same folder on each. The wrong one must not become the primary.
-func (in PostgresAddition) checkRecipient(ctx context.Context, own string) error {
+func checkRecipient(ctx context.Context, in service.PostgresAddition, own string) error {
 	switch {
 	case in.Node == "" && rpc.OriginOf(ctx).Console != "":
 		return rpc.Errorf(rpc.Invalid, "the request does not say which node has the data; "+
@@ -131,8 +132,9 @@ func (in PostgresAddition) checkRecipient(ctx context.Context, own string) error
 
 // carryOut does the steps of AddPostgres that change something. change is what the check of the edit has predicted.
 // Each step skips what an earlier call has done.
-func (a *adoption) carryOut(ctx context.Context, change api.Change) (Result, error) {
+func (a *adoption) carryOut(ctx context.Context, change api.Change) (service.Result, error) {
 	var err error
+	var port service.Result
 	if change.Changed {
 		err = a.Confirm(fmt.Sprintf("This restarts the server in %s, "+
 			"and copies its data to the other nodes. Continue?", a.data))
@@ -141,65 +143,23 @@ func (a *adoption) carryOut(ctx context.Context, change api.Change) (Result, err
 		err = a.prepareLogin(ctx)
 	}
 	if err == nil && change.Changed {
-		change, err = a.change(ctx, a.spec, applyChange, a.edit)
+		change, err = a.Change(ctx, a.spec, service.ApplyChange, a.edit)
 	}
 	if err == nil {
 		err = a.promoteFirst(ctx)
 	}
 	if err == nil {
-		err = a.offerServerPort(ctx)
+		err = a.OfferServerPort(ctx, a.doc, a.id(), a.clone(), &port)
 	}
 	if err == nil {
 		err = a.awaitStandbys(ctx)
 	}
 	if err != nil {
-		return Result{Offer: a.offer}, err
+		return service.Result{Offer: port.Offer}, err
 	}
-	result, err := a.proveRunning(ctx, a.id(), anyNode, change.Changed || a.acted)
-	result.Change, result.Offer = &change, a.offer
+	result, err := a.ProveRunning(ctx, a.id(), service.AnyNode, change.Changed || a.acted || port.Changed)
+	result.Change, result.Offer = &change, port.Offer
 	return result, err
-}
-
-// offerServerPort offers to open the port of the instances, without which no standby can follow the primary.
-func (a *adoption) offerServerPort(ctx context.Context) error {
-	// First wait a little until the cluster has seen on which port the server listens.
-	for range platform.Poll(ctx, a.Clock, lookPause, bindLimit) {
-		st, err := a.status(ctx)
-		if err != nil {
-			return err
-		}
-		if !hasFirewalld(st) {
-			return nil
-		}
-		if learnedPorts(st, a.clone()) != nil {
-			break
-		}
-	}
-	clone, err := find(a.doc, a.clone())
-	if err != nil {
-		return err
-	}
-	// The empty Spec and the nil list say that the user has chosen no ports, and that all ports of the clone are new.
-	var offered Result
-	err = a.offerPorts(ctx, clone, new(Spec), nil, &offered)
-	a.acted = a.acted || offered.Changed
-	a.offer = offered.Offer
-	if err != nil || a.NoFirewall {
-		return err
-	}
-	st, s, err := a.serviceStatus(ctx, a.id())
-	if err != nil {
-		return err
-	}
-	lacksStandbys := len(st.Instances(a.clone())) >= 2 && s.Replication != nil && len(s.Replication.Followers) == 0
-	if !lacksStandbys {
-		return nil
-	}
-	if reportsOn(st, a.clone()).allClosedOn(s.OwnerName) {
-		return fmt.Errorf("%s is running on %s, but firewalld blocks its standbys; open the port, "+
-			"and repeat this command (--no-firewall skips this check)", a.name, s.OwnerName)
-	}
-	return nil
 }
 
 // openServer sets a.server to the server of this node, which the caller must close. It refuses one that cannot be the
@@ -234,20 +194,17 @@ func (a *adoption) openServer(ctx context.Context, exists bool) (err error) {
 // edit adds the two services, unless they are there.
 func (a *adoption) edit(doc *xmldoc.Document) error {
 	a.doc = doc
-	if clone, err := find(doc, a.clone()); err == nil {
-		same := func(e *xmldoc.Element) bool { return clone.resolve(e).Get("data") == a.data }
-		if _, err := find(doc, a.id()); err != nil || !slices.ContainsFunc(clone.uses("postgres"), same) {
-			return fmt.Errorf("%s %w; choose another name", clone.name(), errExists)
+	if clone, err := service.Find(doc, a.clone()); err == nil {
+		same := func(e *xmldoc.Element) bool { return clone.Resolve(e).Get("data") == a.data }
+		if _, err := service.Find(doc, a.id()); err != nil || !slices.ContainsFunc(clone.Uses("postgres"), same) {
+			return fmt.Errorf("%s %w; choose another name", clone.Name(), service.ErrExists)
 		}
-		return a.spec.add(doc, a.name) // The role exists, so this fails unless it is what the user asks for.
+		return a.spec.AddTo(doc, a.name) // The role exists, so this fails unless it is what the user asks for.
 	}
-	if _, err := find(doc, a.id()); err == nil {
-		return fmt.Errorf("%s %w; choose another name", a.name, errExists)
+	if _, err := service.Find(doc, a.id()); err == nil {
+		return fmt.Errorf("%s %w; choose another name", a.name, service.ErrExists)
 	}
-	// Only the role needs hardrecovery. An instance that is not promoted holds up no failover if it cannot stop.
-	rm := doc.Root.Ensure("rm")
-	clone := definition{doc, rm.Append(xmldoc.NewElement("service", "name", a.name+cloneSuffix, "copies", "all"))}
-	server := xmldoc.NewElement("postgres", "name", clone.freeName("postgres", a.name), "data", a.data)
+	server := xmldoc.NewElement("postgres", "name", a.name, "data", a.data)
 	for _, p := range a.server.Params {
 		server.SetAttr(p.Name, p.Value)
 	}
@@ -261,29 +218,7 @@ func (a *adoption) edit(doc *xmldoc.Document) error {
 		server.SetAttr("password", secrets.Prefix+a.secret())
 	}
 	server.SetAttr("rebuild", "1")
-	clone.elem.Append(server)
-
-	role := a.spec.create(doc, a.name)
-	role.elem.SetAttr(resource.AttrRecovery, string(resource.RecoverRelocate))
-	if err := a.spec.edit(role); err != nil {
-		return err
-	}
-	// The resources of the role move into <promote>, so that they start only after the promotion.
-	promote := xmldoc.NewElement("promote", "service", clone.name())
-	below := role.elem.Elements()
-	role.elem.Append(promote)
-	for _, e := range below {
-		if resource.IsSetting(e.Name) {
-			continue
-		}
-		role.elem.Remove(e)
-		e.SetAttr("__independent_subtree", "1") // Its restart needs no new promotion.
-		promote.Append(e)
-	}
-	if domain := role.domain(); domain != nil && domain.Restricted {
-		clone.elem.SetAttr(resource.AttrDomain, domain.Name)
-	}
-	return nil
+	return a.spec.AddReplicated(doc, a.name, a.name+cloneSuffix, server)
 }
 
 // prepareLogin gives the server and all nodes the password for the replication. If the secret is missing or cannot be
@@ -305,10 +240,10 @@ func (a *adoption) prepareLogin(ctx context.Context) error {
 // startInstance starts the instance of a node, unless it runs.
 func (a *adoption) startInstance(ctx context.Context, node string) error {
 	id := resource.InstanceName(a.clone(), node)
-	s, err := a.settle(ctx, id)
+	s, err := a.Settle(ctx, id)
 	if err == nil && s.State != api.ServiceStarted {
 		a.acted = true
-		_, err = a.bringUp(ctx, id)
+		_, err = a.BringUp(ctx, id)
 	}
 	return err
 }
@@ -318,7 +253,7 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 	if err := a.startInstance(ctx, a.node); err != nil {
 		return err
 	}
-	_, s, err := a.serviceStatus(ctx, a.id())
+	_, s, err := a.ServiceStatus(ctx, a.id())
 	if err != nil {
 		return err
 	}
@@ -327,8 +262,8 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 	}
 	a.acted = true
 	a.Progress("promoting the server of " + a.node)
-	for waited := range a.poll(ctx) {
-		answer, err := api.PromoteNode.Call(ctx, a.daemons().WithLimit(a.Wait),
+	for waited := range a.Poll(ctx) {
+		answer, err := api.PromoteNode.Call(ctx, a.Daemons().WithLimit(a.Wait),
 			api.Promote{Service: a.id(), Node: a.node, By: "haobox service add"})
 		switch {
 		case err != nil || answer.Code == api.ResultOK:
@@ -345,8 +280,8 @@ func (a *adoption) promoteFirst(ctx context.Context) error {
 
 // reportBehind shows what each instance holds, and returns the error for a first primary that may lack commits.
 func (a *adoption) reportBehind(ctx context.Context) error {
-	if st, s, err := a.serviceStatus(ctx, a.id()); err == nil && s.Replication != nil {
-		for _, line := range KnownData(st, s) {
+	if st, s, err := a.ServiceStatus(ctx, a.id()); err == nil && s.Replication != nil {
+		for _, line := range service.KnownData(st, s) {
 			a.Progress(line)
 		}
 	}
@@ -360,14 +295,14 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 	// what describes the present wait. told is the one that was last shown to the user, after the time toldAt.
 	var what, told string
 	var toldAt time.Duration
-	for waited := range a.poll(ctx) {
-		st, s, err := a.serviceStatus(ctx, a.id())
+	for waited := range a.Poll(ctx) {
+		st, s, err := a.ServiceStatus(ctx, a.id())
 		if err != nil {
 			return err
 		}
 		down := s.State != api.ServiceStarted && s.Busy() == ""
 		if s.Replication == nil || down {
-			return notRunning(s, cmp.Or(s.Reason, s.Wait.Text))
+			return service.NotRunning(s, cmp.Or(s.Reason, s.Wait.Text))
 		}
 		missing, err := a.startStandbys(ctx, st, s, tried)
 		alone := len(s.Replication.Followers) == 0 && s.State == api.ServiceStarted
@@ -387,7 +322,7 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 		}
 		switch {
 		case waited >= a.Wait:
-			return a.timedOut(a.id(), what)
+			return a.TimedOut(a.id(), what)
 		case what != told:
 			a.Progress(a.name + " " + what)
 			told, toldAt = what, waited
@@ -396,7 +331,7 @@ func (a *adoption) awaitStandbys(ctx context.Context) error {
 			toldAt = waited
 		}
 	}
-	return a.gaveUp(ctx, a.id(), what)
+	return a.GaveUp(ctx, a.id(), what)
 }
 
 // startStandbys returns the nodes whose instances do not stream yet. It starts an instance that has stopped, because
@@ -410,7 +345,7 @@ func (a *adoption) startStandbys(
 		n := st.Node(instance.InstanceOn)
 		takesServices := n != nil && n.RGManager && !n.Standby
 		shouldStream := isStandby && takesServices
-		if !shouldStream || streams(role, instance.InstanceOn) {
+		if !shouldStream || service.Streams(role, instance.InstanceOn) {
 			continue
 		}
 		missing = append(missing, instance.InstanceOn)
@@ -423,7 +358,8 @@ func (a *adoption) startStandbys(
 		}
 		tried[instance.InstanceOn] = true
 		a.acted = true
-		_ = a.enable(ctx, instance.Name, anyNode) // If this fails, the next call finds it stopped, and says why.
+		// If this fails, the next call finds it stopped, and says why.
+		_ = a.Enable(ctx, instance.Name, service.AnyNode)
 	}
 	return missing, nil
 }

@@ -95,7 +95,7 @@ func TestReal_PostgresGuard(t *testing.T) {
 
 	b.want(agents.OK, "demote", resource.Instance{})
 	for n, want := range map[*testNode]string{a: "read-only", b: "INSERT 0 1"} {
-		if err := n.release(true); !errors.Is(err, ErrInUse) {
+		if err := n.release(true); !errors.Is(err, agents.ErrInUse) {
 			t.Fatalf("the release of a started instance: %v", err)
 		}
 		n.want(agents.OK, "stop", resource.Instance{})

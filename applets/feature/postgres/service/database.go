@@ -7,6 +7,7 @@ import (
 	"path"
 
 	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
@@ -17,7 +18,7 @@ const copyLimit = 7 * RebuildWait
 
 // These are the operations behind the subcommands of "haobox postgres".
 var (
-	PostgresShow = rpc.Operation[Name, Shared]{
+	PostgresShow = rpc.Operation[service.Name, Shared]{
 		Name: "postgres.show", Permission: access.View, ReadOnly: true,
 		Summary: "List the settings and the lines of pg_hba.conf that all instances of a database share.",
 	}
@@ -29,15 +30,15 @@ var (
 		Name: "postgres.hba", Permission: access.Configure, Limit: rpc.WaitLimit,
 		Summary: "Change lines of pg_hba.conf on all instances of a database.",
 	}
-	PostgresRebuild = rpc.Operation[RebuildRequest, Result]{
+	PostgresRebuild = rpc.Operation[RebuildRequest, service.Result]{
 		Name: "postgres.rebuild", Permission: access.Administer, Limit: copyLimit,
 		Summary: "Replace the data of a standby with the primary's, and keep its old data.",
 	}
-	PostgresRestore = rpc.Operation[RestoreRequest, Result]{
+	PostgresRestore = rpc.Operation[RestoreRequest, service.Result]{
 		Name: "postgres.restore", Permission: access.Root, Limit: copyLimit,
 		Summary: "Recover a backup on this node, and make it the primary.",
 	}
-	PostgresUpgrade = rpc.Operation[UpgradeRequest, Result]{
+	PostgresUpgrade = rpc.Operation[UpgradeRequest, service.Result]{
 		Name: "postgres.upgrade", Permission: access.Root, Limit: copyLimit,
 		Summary: "Upgrade the primary on this node to a new major version, and rebuild the standbys.",
 	}
@@ -45,7 +46,7 @@ var (
 
 // SettingsChange is the input of PostgresSet.
 type SettingsChange struct {
-	Name
+	service.Name
 	// Settings have the form NAME=VALUE. NAME= removes one.
 	Settings []string `json:"settings"`
 	clusterops.ChangeOptions
@@ -54,7 +55,7 @@ type SettingsChange struct {
 
 // RulesChange is the input of PostgresHBA.
 type RulesChange struct {
-	Name
+	service.Name
 	// Add has the lines to append.
 	Add []string `json:"add,omitempty"`
 	// Remove has the lines to remove.
@@ -65,7 +66,7 @@ type RulesChange struct {
 
 // RebuildRequest is the input of PostgresRebuild.
 type RebuildRequest struct {
-	Name
+	service.Name
 	// Node is the name of the node whose standby is rebuilt.
 	Node string `json:"node"`
 	// DeleteOld deletes the standby's tables and WAL first, for a disk that has no room for a second copy.
@@ -75,7 +76,7 @@ type RebuildRequest struct {
 
 // RestoreRequest is the input of PostgresRestore.
 type RestoreRequest struct {
-	Name
+	service.Name
 	// To is a time, an LSN, the name of a restore point, or "latest".
 	To string `json:"to"`
 	// Timeline is the timeline on which To lies, or 0 for that of the present data.
@@ -102,7 +103,7 @@ func (in RestoreRequest) Check() error {
 
 // UpgradeRequest is the input of PostgresUpgrade.
 type UpgradeRequest struct {
-	Name
+	service.Name
 	// Version is the new major version.
 	Version string `json:"version"`
 	clusterops.Waiting
@@ -110,12 +111,22 @@ type UpgradeRequest struct {
 
 // PostgresSet gives all instances of a database some settings, and waits until the running ones have taken them.
 func (h Handlers) PostgresSet(ctx context.Context, in SettingsChange) (SharedResult, error) {
-	return NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting).changeShared(ctx, in.Service, "settings",
+	o := service.NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting)
+	return changeShared(ctx, o, in.Service, "settings",
 		func(old string) (string, error) { return editSettings(old, in.Settings) })
 }
 
 // PostgresHBA is PostgresSet for the shared part of pg_hba.conf.
 func (h Handlers) PostgresHBA(ctx context.Context, in RulesChange) (SharedResult, error) {
-	return NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting).changeShared(ctx, in.Service, "hba",
+	o := service.NewOperator(ctx, h.Node, in.ChangeOptions, in.Waiting)
+	return changeShared(ctx, o, in.Service, "hba",
 		func(old string) (string, error) { return editRules(old, in.Add, in.Remove) })
+}
+
+// Handlers carries out the operations of this package on a node.
+type Handlers struct{ Node clusterops.Local }
+
+// operator returns the Operator for a request that has no options for a change of the configuration.
+func (h Handlers) operator(ctx context.Context, w clusterops.Waiting) service.Operator {
+	return service.NewOperator(ctx, h.Node, clusterops.ChangeOptions{}, w)
 }

@@ -15,6 +15,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
+	"github.com/haobox/haobox/applets/haobox/service"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -40,8 +42,8 @@ type replicated struct {
 }
 
 // findReplicated finds a database by the name of either of its services.
-func (o Operator) findReplicated(ctx context.Context, name string) (replicated, error) {
-	_, s, err := o.serviceStatus(ctx, name)
+func findReplicated(ctx context.Context, o service.Operator, name string) (replicated, error) {
+	_, s, err := o.ServiceStatus(ctx, name)
 	if err != nil {
 		return replicated{}, err
 	}
@@ -49,22 +51,22 @@ func (o Operator) findReplicated(ctx context.Context, name string) (replicated, 
 	if err != nil {
 		return replicated{}, err
 	}
-	for _, role := range definitions(doc) {
-		for _, clone := range role.promoted() {
-			servers := clone.uses("postgres")
-			named := role.id() == s.Name || clone.id() == s.Name
+	for _, role := range service.Definitions(doc) {
+		for _, clone := range role.Promoted() {
+			servers := clone.Uses("postgres")
+			named := role.ID() == s.Name || clone.ID() == s.Name
 			if named && len(servers) == 1 {
-				return replicated{role.id(), clone.id(), clone.resolve(servers[0])}, nil
+				return replicated{role.ID(), clone.ID(), clone.Resolve(servers[0])}, nil
 			}
 		}
 	}
 	return replicated{}, fmt.Errorf(`%s is not a replicated PostgreSQL service; see "haobox service list"`,
-		shortName(s.Name))
+		service.ShortName(s.Name))
 }
 
 // rebuilding is the rebuild of one standby.
 type rebuilding struct {
-	Operator
+	service.Operator
 	replicated
 	node string
 	// deleteOld says that the old data are deleted before the copy, instead of being kept.
@@ -76,17 +78,17 @@ func (r rebuilding) id() string { return resource.InstanceName(r.clone, r.node) 
 
 // PostgresRebuild asks for confirmation, and has the data of a standby replaced. It returns when that standby streams
 // from the primary.
-func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Result, error) {
-	o := h.operator(ctx, Request{})
+func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (service.Result, error) {
+	o := h.operator(ctx, clusterops.Waiting{})
 	o.Wait = in.Limit(ctx, h.Node, RebuildWait)
-	db, err := o.findReplicated(ctx, in.Service)
+	db, err := findReplicated(ctx, o, in.Service)
 	if err != nil {
-		return Result{}, err
+		return service.Result{}, err
 	}
 	r := rebuilding{Operator: o, replicated: db, node: in.Node, deleteOld: in.DeleteOld}
 	st, role, err := r.examine(ctx)
 	if err == nil {
-		err = o.checkHost(ctx, st, db.clone, in.Node)
+		err = checkHost(ctx, o, st, db.clone, in.Node)
 	}
 	if err == nil {
 		err = o.Confirm(r.question(st, role))
@@ -95,23 +97,23 @@ func (h Handlers) PostgresRebuild(ctx context.Context, in RebuildRequest) (Resul
 		err = r.run(ctx)
 	}
 	if err != nil {
-		return Result{}, err
+		return service.Result{}, err
 	}
-	return o.proveRunning(ctx, r.id(), anyNode, didChange)
+	return o.ProveRunning(ctx, r.id(), service.AnyNode, service.DidChange)
 }
 
 // examine returns the status of the cluster and of the role, or why the instance cannot be rebuilt now. Without an
 // error, the status has the instance, and the role has an owner and a Replication.
 func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, error) {
-	st, role, err := r.lookToAct(ctx, r.role, withStart)
+	st, role, err := r.LookToAct(ctx, r.role, service.WithStart)
 	if err != nil {
 		return nil, nil, err
 	}
-	name, own, n := shortName(r.role), st.Service(r.id()), st.Node(r.node)
+	name, own, n := service.ShortName(r.role), st.Service(r.id()), st.Node(r.node)
 	switch {
 	case own == nil:
 		err = fmt.Errorf(`%s has no instance on '%s'; "haobox service show %s" lists them`,
-			shortName(r.clone), r.node, shell.Word(shortName(r.clone)))
+			service.ShortName(r.clone), r.node, shell.Word(service.ShortName(r.clone)))
 	case !runsServices(n):
 		err = fmt.Errorf(`%s cannot run services now; "haobox status" says why`, r.node)
 	case role.OwnerName == r.node:
@@ -120,7 +122,8 @@ func (r rebuilding) examine(ctx context.Context) (*api.Status, *api.Service, err
 	case role.Owner == 0 || role.Replication == nil:
 		err = fmt.Errorf(`%s has no primary to copy the data from; see "haobox why %s"`, name, shell.Word(name))
 	default:
-		err = hindrance(st, own, withStart) // lookToAct has checked only the role. The instance may be frozen too.
+		// LookToAct has checked only the role. The instance may be frozen too.
+		err = service.Hindrance(st, own, service.WithStart)
 	}
 	return st, role, err
 }
@@ -133,7 +136,7 @@ func (r rebuilding) question(st *api.Status, role *api.Service) string {
 	own, data := st.Service(r.id()), r.server.Get("data")
 	now := "is " + own.State.String()
 	switch {
-	case streams(role, r.node):
+	case service.Streams(role, r.node):
 		now = "is streaming from " + role.OwnerName
 	case own.State != api.ServiceStarted && own.Reason != "":
 		now += ": " + own.Reason
@@ -143,7 +146,7 @@ func (r rebuilding) question(st *api.Status, role *api.Service) string {
 		kept = "The old tables and WAL are deleted first, which cannot be undone. Only settings and logs"
 	}
 	text := fmt.Sprintf("%s %s.\nThis replaces %s on %s with a copy of the data of %s. %s are kept in "+
-		"%[3]s.old-TIME.\n", shortName(r.id()), now, data, r.node, role.OwnerName, kept)
+		"%[3]s.old-TIME.\n", service.ShortName(r.id()), now, data, r.node, role.OwnerName, kept)
 	// A remote standby never becomes the synchronous one.
 	takesOver := func(f resource.Follower) bool { return f.Node != r.node && !role.Replication.On(f.Node).Remote }
 	if role.Replication.SyncStandby == r.node && !slices.ContainsFunc(role.Replication.Followers, takesOver) {
@@ -152,14 +155,9 @@ func (r rebuilding) question(st *api.Status, role *api.Service) string {
 			effect += ", and its commits wait"
 		}
 		text += fmt.Sprintf("Warning: %s is the only synchronous standby. Until it is rebuilt, %s %s.\n", r.node,
-			shortName(r.role), effect)
+			service.ShortName(r.role), effect)
 	}
 	return text + "Rebuild it?"
-}
-
-// streams reports whether the standby on a node receives the data of the primary. role must have a Replication.
-func streams(role *api.Service, node string) bool {
-	return slices.ContainsFunc(role.Replication.Followers, func(f resource.Follower) bool { return f.Node == node })
 }
 
 // run sets the request, and waits until the standby streams. If the copy fails, it withdraws the request.
@@ -183,13 +181,14 @@ func (r rebuilding) run(ctx context.Context) error {
 	defer cancel()
 	if stays := r.setRequest(limited, withdraw); stays != nil {
 		return fmt.Errorf("rebuild %s: %w; the request remains pending until %s boots: %w",
-			shortName(r.id()), err, r.node, stays)
+			service.ShortName(r.id()), err, r.node, stays)
 	}
 	if r.deleteOld {
 		return fmt.Errorf("rebuild %s: %w; the request is withdrawn, but the old data may be gone",
-			shortName(r.id()), err)
+			service.ShortName(r.id()), err)
 	}
-	return fmt.Errorf("rebuild %s: %w; the request is withdrawn, and no data is deleted", shortName(r.id()), err)
+	return fmt.Errorf("rebuild %s: %w; the request is withdrawn, and no data is deleted",
+		service.ShortName(r.id()), err)
 }
 
 // setRequest sets the node attribute that asks for the rebuild, or removes it.
@@ -198,7 +197,7 @@ func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 	if r.deleteOld {
 		value = resource.RebuildDeletingOld
 	}
-	a, err := api.ChangeAttribute.Call(ctx, r.daemons(), api.SetAttribute{Delete: !on, Attribute: api.Attribute{
+	a, err := api.ChangeAttribute.Call(ctx, r.Daemons(), api.SetAttribute{Delete: !on, Attribute: api.Attribute{
 		Node: r.node, Name: resource.RebuildAttribute(r.clone), Value: value, Lifetime: api.UntilReboot,
 	}})
 	if err == nil && a.Code != api.ResultOK {
@@ -209,7 +208,7 @@ func (r rebuilding) setRequest(ctx context.Context, on bool) error {
 
 // requested reports whether the request is still there. rgmanager removes it when the data are replaced.
 func (r rebuilding) requested(ctx context.Context) (bool, error) {
-	all, err := api.GetAttributes.Call(ctx, r.daemons())
+	all, err := api.GetAttributes.Call(ctx, r.Daemons())
 	return slices.ContainsFunc(all, func(a api.Attribute) bool {
 		return a.Node == r.node && a.Name == resource.RebuildAttribute(r.clone)
 	}), err
@@ -222,7 +221,7 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 	starts := 0
 	seenCopying := false
 	var nextReport time.Duration
-	for spent := range r.poll(ctx) {
+	for spent := range r.Poll(ctx) {
 		pending, err := r.requested(ctx)
 		if err != nil {
 			return err
@@ -242,7 +241,7 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 		case down && mayStart:
 			starts++
 			// If the instance goes down again, the next round sees that, and starts it or reports the reason.
-			if _, err := r.Start(ctx, r.id(), ""); err != nil && !errors.As(err, new(*downError)) {
+			if _, err := r.Start(ctx, r.id(), ""); err != nil && !errors.As(err, new(*service.DownError)) {
 				return err
 			}
 		case down:
@@ -258,23 +257,23 @@ func (r rebuilding) awaitData(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return r.timedOut(r.id(), "is being rebuilt")
+	return r.TimedOut(r.id(), "is being rebuilt")
 }
 
 // awaitStream waits until the instance streams from the primary, and some standby is the synchronous one, so that a
 // failover is possible. A remote standby never becomes synchronous, so for it streaming is enough.
 func (r rebuilding) awaitStream(ctx context.Context) error {
 	r.Progress("the data on " + r.node + " has been replaced; waiting until it has caught up")
-	for range r.poll(ctx) {
+	for range r.Poll(ctx) {
 		st, role, err := r.examine(ctx)
 		if err != nil {
 			return err
 		}
 		own, data := st.Service(r.id()), role.Replication
 		if own.State != api.ServiceStarted && own.Busy() == "" {
-			return notRunning(own, own.Reason)
+			return service.NotRunning(own, own.Reason)
 		}
-		if !streams(role, r.node) {
+		if !service.Streams(role, r.node) {
 			continue
 		}
 		if data.SyncStandby != "" || data.On(r.node).Remote {
@@ -282,14 +281,14 @@ func (r rebuilding) awaitStream(ctx context.Context) error {
 		}
 	}
 	if ctx.Err() != nil {
-		return r.gaveUp(ctx, r.id(), "is catching up")
+		return r.GaveUp(ctx, r.id(), "is catching up")
 	}
-	return r.timedOut(r.id(), "is not streaming yet")
+	return r.TimedOut(r.id(), "is not streaming yet")
 }
 
 // checkHost returns an error if a service could not start on a node. It is for commands that replace data first, for
 // which rgmanager's refusal of the start would come too late.
-func (o Operator) checkHost(ctx context.Context, st *api.Status, id, name string) error {
+func checkHost(ctx context.Context, o service.Operator, st *api.Status, id, name string) error {
 	switch n := st.Node(name); {
 	case !runsServices(n):
 		return fmt.Errorf(`%s cannot run services now; "haobox status" says why`, name)
@@ -300,11 +299,11 @@ func (o Operator) checkHost(ctx context.Context, st *api.Status, id, name string
 	if err != nil {
 		return err
 	}
-	d, err := find(doc, id)
+	d, err := service.Find(doc, id)
 	if err != nil {
 		return err
 	}
-	info := d.info()
+	info := d.Info()
 	if info.Only && !slices.ContainsFunc(info.Prefers, func(p string) bool { return strings.EqualFold(p, name) }) {
 		return fmt.Errorf(`%s may run only on %s; "haobox service set %s --prefer" changes that`,
 			info.Name, strings.Join(info.Prefers, ", "), shell.Word(info.Name))
