@@ -24,9 +24,9 @@ import (
 	"github.com/haobox/haobox/conf/edit"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -140,7 +140,7 @@ func (r configChanges) proposal(base *xmldoc.Document, changes []change) *propos
 	}
 	for _, issue := range edit.NewIssues(base, doc, config.Options{Rules: r.scope.rules()}).All {
 		n := notice{bad, config.WithoutPasswords(issue.Message())}
-		if issue.Severity == severity.Warning {
+		if issue.Severity == finding.Warning {
 			n.Level = busy
 		}
 		findings = append(findings, n)

@@ -10,15 +10,15 @@ import (
 	"github.com/haobox/haobox/applets/haobox/monitor/doctor"
 	"github.com/haobox/haobox/applets/haobox/monitor/nodeview"
 	"github.com/haobox/haobox/applets/ricci/client"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/parallel"
-	"github.com/haobox/haobox/internal/util/severity"
 )
 
 func (r overviewPages) doctorPage() error {
 	ctx, cancel := context.WithTimeout(r.Context(), doctor.Limit)
 	defer cancel()
 	peers := r.scope.state.peers
-	found := make([][]doctor.Finding, len(peers))
+	found := make([][]doctor.Line, len(peers))
 	errs := parallel.Run(len(peers), func(i int) (err error) {
 		err = peers[i].reachable()
 		if err == nil {
@@ -32,8 +32,8 @@ func (r overviewPages) doctorPage() error {
 		Cards: []*card{table}, Buttons: []button{{Label: "Check Again", Href: r.scope.url("doctor")}},
 	}
 	// A finding that several nodes report gets one row, which names them all.
-	var distinct []doctor.Finding
-	nodes := map[doctor.Finding][]string{}
+	var distinct []doctor.Line
+	nodes := map[doctor.Line][]string{}
 	for i, all := range found {
 		if errs[i] != nil {
 			p.Notices = append(p.Notices, notice{unknown, sentence(errs[i])})
@@ -45,12 +45,12 @@ func (r overviewPages) doctorPage() error {
 			}
 		}
 	}
-	verdicts := map[severity.Level]cell{
-		severity.Problem: {Level: bad, Text: "Problem"}, severity.Warning: {Level: busy, Text: "Warning"},
-		severity.OK: {Level: good, Text: "OK"},
+	verdicts := map[finding.Level]cell{
+		finding.Bad: {Level: bad, Text: "Problem"}, finding.Warning: {Level: busy, Text: "Warning"},
+		finding.Good: {Level: good, Text: "OK"},
 	}
 	for _, f := range distinct {
-		verdict, known := verdicts[f.Verdict]
+		verdict, known := verdicts[finding.ParseVerdict(f.Verdict)]
 		if !known {
 			verdict = cell{Level: unknown, Text: "Unknown"}
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // incident is a box in the list of what needs a person. Its problem is the cause, with the level of the worst effect.
@@ -111,7 +112,7 @@ func (s *snapshot) describeIncident(group statuspage.Incident) incident {
 }
 
 // describe puts a problem that the cluster reports into words.
-func (s *snapshot) describe(x api.Problem) problem {
+func (s *snapshot) describe(x finding.Finding) problem {
 	text := s.conf.Redactor().Text(x.Text)
 	p := problem{Level: levelOf(x.Level), Text: text, What: text, kind: x.Kind, object: x.Object}
 	if p.Level == good {
@@ -151,7 +152,7 @@ func (r buttonMaker) incidents(n int) (out []incident) {
 
 // serviceIncidents returns the incidents that a service or one of its instances has a part in.
 func (r buttonMaker) serviceIncidents(name string) (out []incident) {
-	ofService := func(p api.Problem) bool { return groupOf(r.scope.state.conf, p.Object) == name }
+	ofService := func(p finding.Finding) bool { return groupOf(r.scope.state.conf, p.Object) == name }
 	for _, x := range r.scope.state.Incidents {
 		if slices.Contains(x.group.Down, name) || slices.ContainsFunc(x.group.Problems, ofService) {
 			out = append(out, r.forUser(x))

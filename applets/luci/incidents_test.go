@@ -15,13 +15,14 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // TestFailover_LossIsNeverGreen looks at a role that is healthy in every other respect.
 func TestFailover_LossIsNeverGreen(t *testing.T) {
 	t.Parallel()
 	for _, lossless := range []bool{true, false} {
-		role := statuspage.ServiceRow{Name: "web", Level: api.LevelGood, State: "started", Node: "a",
+		role := statuspage.ServiceRow{Name: "web", Level: finding.Good, State: "started", Node: "a",
 			Failover: &statuspage.Failover{Lossless: lossless, Text: "word"}}
 		s := &snapshot{conf: config.Decode(must(config.Parse("", []byte(sample("c", "a", "b"))))), contact: &peer{},
 			status: &status.Status{Page: statuspage.Page{
@@ -71,9 +72,9 @@ func TestLastErrors_AreWithheld(t *testing.T) {
 
 func TestOverview_CannotLoseIsNeverGreen(t *testing.T) {
 	t.Parallel()
-	for want, problems := range map[level][]api.Problem{
+	for want, problems := range map[level][]finding.Finding{
 		idle: nil,
-		bad:  {{Level: api.LevelBad, Kind: statuspage.KindNoRedundancy, Object: "web", Text: "web has failed on b"}},
+		bad:  {{Level: finding.Bad, Kind: statuspage.KindNoRedundancy, Object: "web", Text: "web has failed on b"}},
 	} {
 		s := &snapshot{conf: config.Decode(must(config.Parse("", []byte(sample("c", "a", "b"))))), contact: &peer{},
 			status: &status.Status{Page: statuspage.Page{Problems: problems, Nodes: []statuspage.Node{

@@ -23,8 +23,8 @@ import (
 
 	"github.com/haobox/haobox/conf/confchange"
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -66,11 +66,11 @@ const (
 	idle    level = "idle"
 )
 
-func levelOf(l api.Level) level {
+func levelOf(l finding.Level) level {
 	switch l {
-	case api.LevelGood:
+	case finding.Good:
 		return good
-	case api.LevelBusy:
+	case finding.Warning:
 		return busy
 	}
 	return bad

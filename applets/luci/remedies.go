@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -27,21 +28,21 @@ type problem struct {
 	// What is Text without Advice and Since, which the overview puts below it.
 	What, Advice, Since string
 
-	kind   api.ProblemKind
+	kind   finding.Kind
 	object string
 }
 
 // These kinds of problems are between luci and a cluster. The object is a node, or "".
 const (
-	kindSilent       api.ProblemKind = "luci-silent"
-	kindNotConnected api.ProblemKind = "luci-not-connected"
-	kindDrifted      api.ProblemKind = "luci-drifted"
-	kindTooLarge     api.ProblemKind = "luci-too-large"
-	kindUnfinished   api.ProblemKind = "luci-unfinished"
+	kindSilent       finding.Kind = "luci-silent"
+	kindNotConnected finding.Kind = "luci-not-connected"
+	kindDrifted      finding.Kind = "luci-drifted"
+	kindTooLarge     finding.Kind = "luci-too-large"
+	kindUnfinished   finding.Kind = "luci-unfinished"
 )
 
 // remedies returns the buttons for a problem. A kind of a newer release leads to its object, and to the doctor.
-func (r buttonMaker) remedies(kind api.ProblemKind, object string) []button {
+func (r buttonMaker) remedies(kind finding.Kind, object string) []button {
 	remedy := remedyTable()[kind]
 	if remedy == nil {
 		remedy = remedyFinder.unknown
@@ -60,7 +61,7 @@ type remedy = func(remedyFinder) []button
 
 // remedyTable has the remedies of each kind of problem, the one that usually helps first. Where only work on a
 // machine helps, they lead to the page that says most about it.
-func remedyTable() map[api.ProblemKind]remedy {
+func remedyTable() map[finding.Kind]remedy {
 	// An entry is a method of remedyFinder, such as f.doctor, or is made by one of the following functions.
 	type f = remedyFinder
 	all := combineRemedies
@@ -80,7 +81,7 @@ func remedyTable() map[api.ProblemKind]remedy {
 	}
 	logs, history, alerts := page("Node Logs", "logs"), page("History", "versions"), page("Alerts", "alerts")
 	fences, nodes := page("Fence Devices", "fences"), page("Nodes", "nodes")
-	return map[api.ProblemKind]remedy{
+	return map[finding.Kind]remedy{
 		statuspage.KindStaysOut:      f.doctor,
 		statuspage.KindEngineDown:    all(f.startMissing, f.doctor),
 		statuspage.KindNoQuorum:      all(f.startMissing, nodes),

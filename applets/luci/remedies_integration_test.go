@@ -24,8 +24,8 @@ import (
 	"github.com/haobox/haobox/applets/haobox/node/maintenance"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/corosyncconf"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -40,7 +40,7 @@ func TestRemedies_EachKind(t *testing.T) {
 	}
 	var kinds []string
 	for _, file := range must(filepath.Glob("../../internal/statuspage/*.go")) {
-		for _, m := range regexp.MustCompile(`ProblemKind = "(.*)"`).FindAllSubmatch(must(os.ReadFile(file)), -1) {
+		for _, m := range regexp.MustCompile(`finding\.Kind = "(.*)"`).FindAllSubmatch(must(os.ReadFile(file)), -1) {
 			kinds = append(kinds, string(m[1]))
 		}
 	}
@@ -48,7 +48,7 @@ func TestRemedies_EachKind(t *testing.T) {
 		t.Fatalf("found only the kinds %q", kinds)
 	}
 	for _, kind := range kinds {
-		if remedyTable()[api.ProblemKind(kind)] == nil {
+		if remedyTable()[finding.Kind(kind)] == nil {
 			t.Errorf("%s has no row in remedyTable", kind)
 		}
 		for _, role := range []string{"owner", "viewer"} {
@@ -56,7 +56,7 @@ func TestRemedies_EachKind(t *testing.T) {
 			r.user = &user{Role: role}
 			r.SetPathValue("cluster", "c")
 			check(t, r.authorize(access.View))
-			buttons := as[buttonMaker](r).remedies(api.ProblemKind(kind), "n1")
+			buttons := as[buttonMaker](r).remedies(finding.Kind(kind), "n1")
 			if len(buttons) == 0 && role == "owner" {
 				t.Errorf("%s has no button", kind)
 			}

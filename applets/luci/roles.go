@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -112,8 +113,8 @@ func (s *snapshot) canSwitchOver(role statuspage.ServiceRow, to statuspage.Insta
 	if slices.Contains(role.Flags, "frozen") || slices.Contains(to.Flags, "frozen") {
 		return false
 	}
-	unfit := func(kind api.ProblemKind) bool { return s.hasProblem(kind, to.Name) }
-	return !slices.ContainsFunc([]api.ProblemKind{
+	unfit := func(kind finding.Kind) bool { return s.hasProblem(kind, to.Name) }
+	return !slices.ContainsFunc([]finding.Kind{
 		statuspage.KindDiskStalled, statuspage.KindStandbyUnfit, statuspage.KindNotStreaming,
 	}, unfit)
 }
@@ -187,8 +188,8 @@ func (r servicePages) dataCards(name string) (out []*card) {
 	return out
 }
 
-func (s *snapshot) hasProblem(kind api.ProblemKind, object string) bool {
-	return slices.ContainsFunc(s.status.Problems, func(p api.Problem) bool {
+func (s *snapshot) hasProblem(kind finding.Kind, object string) bool {
+	return slices.ContainsFunc(s.status.Problems, func(p finding.Finding) bool {
 		return p.Kind == kind && p.Object == object
 	})
 }

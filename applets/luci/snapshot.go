@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
@@ -184,12 +185,12 @@ func (s *snapshot) adoptProblems() {
 
 // explainedBySetup reports whether p only says that the cluster is down on a node that luci is still setting up. The
 // task of that setup tells the user more. p must come from s.status, which has problems only if there is a contact.
-func (s *snapshot) explainedBySetup(p api.Problem) bool {
+func (s *snapshot) explainedBySetup(p finding.Finding) bool {
 	return p.Kind == statuspage.KindEngineDown && s.settingUp(s.contact.Name)
 }
 
 // countProblems counts the cluster's problems of some kinds.
-func (s *snapshot) countProblems(kinds ...api.ProblemKind) (n int) {
+func (s *snapshot) countProblems(kinds ...finding.Kind) (n int) {
 	for _, p := range s.status.Problems {
 		if slices.Contains(kinds, p.Kind) {
 			n++
@@ -199,7 +200,7 @@ func (s *snapshot) countProblems(kinds ...api.ProblemKind) (n int) {
 }
 
 // addProblem adds a problem that luci has found itself.
-func (s *snapshot) addProblem(l level, kind api.ProblemKind, object, format string, args ...any) {
+func (s *snapshot) addProblem(l level, kind finding.Kind, object, format string, args ...any) {
 	text := s.conf.Redactor().Text(fmt.Sprintf(format, args...))
 	s.add(problem{Level: l, Text: text, What: text, kind: kind, object: object})
 }

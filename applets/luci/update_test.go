@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/rapidtest"
 )
@@ -121,12 +122,12 @@ func (c *console) large() func(change func(*status.Status)) {
 }
 
 func loseN3(s *status.Status) {
-	s.Votes, s.Level = s.Votes-1, api.LevelBad
-	s.Nodes[3] = statuspage.Node{Name: "n3", State: "offline", Fencing: "victim", Level: api.LevelBad}
-	s.Problems = []api.Problem{{Level: api.LevelBad, Text: "n3 has failed and is being fenced"}}
+	s.Votes, s.Level = s.Votes-1, finding.Bad
+	s.Nodes[3] = statuspage.Node{Name: "n3", State: "offline", Fencing: "victim", Level: finding.Bad}
+	s.Problems = []finding.Finding{{Level: finding.Bad, Text: "n3 has failed and is being fenced"}}
 	for i, v := range s.Services {
 		if v.Node == "n3" {
-			s.Services[i].Level, s.Services[i].Waits = api.LevelBad, "waits until n3 is fenced"
+			s.Services[i].Level, s.Services[i].Waits = finding.Bad, "waits until n3 is fenced"
 		}
 	}
 }
@@ -148,7 +149,7 @@ func TestUpdate_Bytes(t *testing.T) {
 		{"one service moves", func(s *status.Status) { s.Services[7].Node = "n9" }, 1500},
 		{"one service fails", func(s *status.Status) {
 			s.Services[7] = statuspage.ServiceRow{
-				Name: "s7", State: "failed", Level: api.LevelBad, Reason: "stop failed",
+				Name: "s7", State: "failed", Level: finding.Bad, Reason: "stop failed",
 			}
 		}, 3000},
 		{"one node is lost", loseN3, goal / 3},
@@ -208,12 +209,12 @@ func TestMatrix_FilterAndSort(t *testing.T) {
 func TestIncident_OfARunningService(t *testing.T) {
 	c := newConsole(t)
 	say, now := c.large(), time.Now()
-	for kind, buttons := range map[api.ProblemKind]string{
+	for kind, buttons := range map[finding.Kind]string{
 		statuspage.KindNoRedundancy: `Click "Move to n0"`, "newer": "Doctor",
 	} {
 		say(func(s *status.Status) {
-			s.Level, s.Services[1].Failures = api.LevelBad, 6
-			s.Problems = []api.Problem{{Level: api.LevelBad, Kind: kind, Object: "s1", Since: now,
+			s.Level, s.Services[1].Failures = finding.Bad, 6
+			s.Problems = []finding.Finding{{Level: finding.Bad, Kind: kind, Object: "s1", Since: now,
 				Text: "s1 cannot run on n0", Remedy: `run "haobox service move s1 n0"`}}
 			s.LastErrors = api.LastErrors{{Service: "service:s1", Node: "n0", Time: now, Text: "Permission denied"}}
 		})

@@ -14,8 +14,8 @@ import (
 	"unicode"
 
 	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -70,11 +70,11 @@ func (v *validator) controlCharacters(e *xmldoc.Element) {
 		}
 		switch e.Name {
 		case "clusternode", "fencedevice", "device":
-			v.add(severity.Problem, e, a.Name,
+			v.add(finding.Bad, e, a.Name,
 				"a line break or another control character: a fence agent would read what follows as another argument",
 				"a single line of text", a.Value)
 		default:
-			v.add(severity.Warning, e, a.Name, "a line break or another control character", "", a.Value)
+			v.add(finding.Warning, e, a.Name, "a line break or another control character", "", a.Value)
 		}
 	}
 }
@@ -300,9 +300,9 @@ func (v *validator) network(c *Config) {
 		a, err := netip.ParseAddr(e.Get("addr"))
 		switch {
 		case err != nil:
-			v.add(severity.Problem, e, "addr", "not an IP address", "a multicast address", e.Get("addr"))
+			v.add(finding.Bad, e, "addr", "not an IP address", "a multicast address", e.Get("addr"))
 		case !a.IsMulticast() && a != broadcast:
-			v.add(severity.Problem, e, "addr", "not a multicast address", "224.0.0.0 to 239.255.255.255, or ff00::/8",
+			v.add(finding.Bad, e, "addr", "not a multicast address", "224.0.0.0 to 239.255.255.255, or ff00::/8",
 				e.Get("addr"))
 		default:
 			addr[name] = a
@@ -491,7 +491,7 @@ func (v *validator) groups(c *Config, set *resource.Set) {
 		v.choice(n.Elem, resource.AttrDependMode, "dependency mode", n.Get(resource.AttrDependMode))
 		n.All(func(x *resource.Node) { v.choice(x.Elem, "__recovery", "recovery policy", x.Elem.Get("__recovery")) })
 		if word := n.Get(resource.AttrExclusive); s.Exclusive == 0 && resource.IsYes(word) {
-			v.add(severity.Warning, n.Elem, resource.AttrExclusive, "the service is not exclusive with this value",
+			v.add(finding.Warning, n.Elem, resource.AttrExclusive, "the service is not exclusive with this value",
 				"yes, or a positive integer", word)
 		}
 		if n.Resource.Rule.Type == "service" && len(n.Children) == 0 {
@@ -546,10 +546,10 @@ func (v *validator) addresses(set *resource.Set) {
 		_, bits, hasBits := strings.Cut(text, "/")
 		switch _, err := netip.ParsePrefix(text); {
 		case !ok:
-			v.add(severity.Problem, r.Elem, "address", "not an IP address", "an IPv4 or IPv6 address, with /length",
+			v.add(finding.Bad, r.Elem, "address", "not an IP address", "an IPv4 or IPv6 address, with /length",
 				text)
 		case hasBits && err != nil:
-			v.add(severity.Problem, r.Elem, "address", "the prefix length is wrong",
+			v.add(finding.Bad, r.Elem, "address", "the prefix length is wrong",
 				fmt.Sprintf("0 to %d", a.BitLen()),
 				bits)
 		case seen[a] != nil:
@@ -567,7 +567,7 @@ func (v *validator) choice(e *xmldoc.Element, attr, what, value string) {
 	kind := strings.TrimPrefix(attr, "__")
 	treatedAs, legal := resource.Choose(kind, value)
 	if !legal {
-		v.add(severity.Warning, e, attr, "unknown "+what+": it is treated as "+treatedAs,
+		v.add(finding.Warning, e, attr, "unknown "+what+": it is treated as "+treatedAs,
 			strings.Join(resource.Choices(kind), ", "),
 			value)
 	}
@@ -577,7 +577,7 @@ func (v *validator) choice(e *xmldoc.Element, attr, what, value string) {
 func (v *validator) timeExpressions(set *resource.Set) {
 	check := func(e *xmldoc.Element, attr string) {
 		if text := e.Get(attr); strings.Trim(text, "0123456789smhdwySMHDWY ") != "" {
-			v.add(severity.Warning, e, attr, "invalid duration: the invalid part is treated as 0",
+			v.add(finding.Warning, e, attr, "invalid duration: the invalid part is treated as 0",
 				"numbers with the units s, m, h, d, w, y", text)
 		}
 	}

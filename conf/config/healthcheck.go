@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/conf/resource"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -44,7 +44,7 @@ func (v *validator) healthCheckKind(e *xmldoc.Element) {
 	if e.Has("url") {
 		u, err := resource.ParseHealthURL(e.Get("url"))
 		if err != nil {
-			v.add(severity.Problem, e, "url", err.Error(), "", e.Get("url"))
+			v.add(finding.Bad, e, "url", err.Error(), "", e.Get("url"))
 			return
 		}
 		scheme = u.Scheme
@@ -65,7 +65,7 @@ func (v *validator) healthCheckValues(e *xmldoc.Element) {
 	check := func(allowed string, valid func(string) bool, attrs ...string) {
 		for _, attr := range attrs {
 			if value := e.Get(attr); value != "" && !valid(value) {
-				v.add(severity.Problem, e, attr, "invalid "+attr+" in the health check", allowed, value)
+				v.add(finding.Bad, e, attr, "invalid "+attr+" in the health check", allowed, value)
 			}
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/conf/resource"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // ocfGeneral are the parameters that the shell library of OCF agents reads for all of them.
@@ -20,7 +20,7 @@ func (v *validator) ocfParameters(set *resource.Set) {
 	for _, r := range resourcesOf(set, "ocf") {
 		a, ok := resource.ParseOCFAgent(r.Value("agent"))
 		if !ok {
-			v.add(severity.Problem, r.Elem, "agent", "invalid OCF agent name", "PROVIDER:TYPE", r.Value("agent"))
+			v.add(finding.Bad, r.Elem, "agent", "invalid OCF agent name", "PROVIDER:TYPE", r.Value("agent"))
 			continue
 		}
 		if agent := v.ocfAgent(a); agent != nil {
@@ -67,9 +67,9 @@ func (v *validator) ocfResource(r *resource.Resource, agent *resource.Rule) {
 		if general || declared {
 			continue
 		}
-		level := severity.Problem
+		level := finding.Bad
 		if prefixed {
-			level = severity.Warning // The prefix shows intent, and some agents read more than they declare.
+			level = finding.Warning // The prefix shows intent, and some agents read more than they declare.
 		}
 		v.add(level, r.Elem, a.Name, fmt.Sprintf("%s has no parameter %s", r.Value("agent"), name),
 			strings.Join(allowed, ", "))

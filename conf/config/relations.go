@@ -16,7 +16,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/conf/resource"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -108,12 +108,12 @@ func (k *relationChecker) syntax(n *resource.Node) {
 	isCount := err == nil && number > 0
 	valid := copies == "" || copies == "all" || isCount
 	if !valid {
-		k.add(severity.Problem, n.Elem, "copies", "not a valid number of instances",
+		k.add(finding.Bad, n.Elem, "copies", "not a valid number of instances",
 			"all, or a positive integer", copies)
 	}
 	if word, legal := n.Get(resource.AttrOnStandby), resource.Choices(resource.AttrOnStandby); word != "" &&
 		!slices.Contains(legal, word) {
-		k.add(severity.Problem, n.Elem, resource.AttrOnStandby, "invalid action for a node on standby",
+		k.add(finding.Bad, n.Elem, resource.AttrOnStandby, "invalid action for a node on standby",
 			strings.Join(legal, ", "), word)
 	}
 	if _, err := resource.ParsePorts(n.Get(resource.AttrOpenPorts)); err != nil {
@@ -127,7 +127,7 @@ func (k *relationChecker) syntax(n *resource.Node) {
 	}
 	k.set.Constraints(n, func(a resource.ConstraintAttr, err error) {
 		if a.Allowed != "" {
-			k.add(severity.Problem, n.Elem, a.Name, clip(err.Error()), a.Allowed)
+			k.add(finding.Bad, n.Elem, a.Name, clip(err.Error()), a.Allowed)
 		} else {
 			k.err(n.Elem, a.Name, "%s: %s", clip(err.Error()), a.Advice)
 		}

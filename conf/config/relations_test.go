@@ -7,7 +7,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/conf/resource"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -146,7 +146,7 @@ func issueLabel(i Issue) string {
 	switch {
 	case i.Schema:
 		return "schema"
-	case i.Severity == severity.Problem:
+	case i.Severity == finding.Bad:
 		return "error"
 	}
 	return "warning"

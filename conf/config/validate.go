@@ -14,15 +14,15 @@ import (
 	"unicode/utf8"
 
 	"github.com/haobox/haobox/conf/resource"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // Issue is one finding.
 type Issue struct {
-	// Severity is Problem if a daemon would refuse the file or leave a part of it out, or if the grammar is broken.
+	// Severity is Bad if a daemon would refuse the file or leave a part of it out, or if the grammar is broken.
 	// It is Warning for what is legal but dangerous.
-	Severity severity.Level
+	Severity finding.Level
 	// Schema is true for a breach of the grammar, which "xmllint --relaxng" finds too. The daemons ignore what they do
 	// not know.
 	Schema bool
@@ -69,7 +69,7 @@ func (i *Issue) place(paths xmldoc.Paths) {
 // String returns the issue as one line: "file:line:column: path: text".
 func (i Issue) String() string {
 	label := "warning"
-	if i.Severity == severity.Problem {
+	if i.Severity == finding.Bad {
 		label = "error"
 	}
 	return fmt.Sprintf("%v: %s: %s: %s", i.Pos, i.Path, label, i.Message())
@@ -108,7 +108,7 @@ type Report struct {
 // Valid reports whether there are no breaches of the grammar and no
 // contradictions.
 func (r *Report) Valid() bool {
-	return !slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Severity == severity.Problem })
+	return !slices.ContainsFunc(r.Issues, func(i Issue) bool { return i.Severity == finding.Bad })
 }
 
 // Options give Validate information from outside the file. The zero value is fine.
@@ -182,10 +182,10 @@ func (v *validator) shownIssues() []Issue {
 	list := v.issues
 	left := len(list) - MaxIssues
 	if left > 0 {
-		rest := Issue{Severity: severity.Warning, elem: v.doc.Root}
+		rest := Issue{Severity: finding.Warning, elem: v.doc.Root}
 		rest.Text = fmt.Sprintf("%d more issues are not shown", left)
 		for _, i := range list[MaxIssues:] {
-			if i.Severity == severity.Problem {
+			if i.Severity == finding.Bad {
 				rest.Severity, rest.Schema = i.Severity, rest.Schema || i.Schema
 			}
 		}
@@ -214,7 +214,7 @@ type validator struct {
 
 // add records a finding about e, or about its attribute attr. found is a value
 // that is in question, if any.
-func (v *validator) add(level severity.Level, e *xmldoc.Element, attr, text, allowed string, found ...string) {
+func (v *validator) add(level finding.Level, e *xmldoc.Element, attr, text, allowed string, found ...string) {
 	i := Issue{Severity: level, Text: oneLine(text), Allowed: allowed, elem: e, attr: attr}
 	if len(found) > 0 {
 		i.Found, i.HasFound = clip(RedactValue(e.Name, attr, found[0])), true
@@ -224,7 +224,7 @@ func (v *validator) add(level severity.Level, e *xmldoc.Element, attr, text, all
 
 // addSchema is add for a breach of the grammar.
 func (v *validator) addSchema(e *xmldoc.Element, attr string, b breach, allowed string, found ...string) {
-	v.add(severity.Problem, e, attr, b.text, allowed, found...)
+	v.add(finding.Bad, e, attr, b.text, allowed, found...)
 	i := &v.issues[len(v.issues)-1]
 	i.Schema, i.libxml = true, oneLine(b.libxml)
 }
@@ -261,11 +261,11 @@ func shorten(s string, longest int) string {
 func (v *validator) markIgnored() { v.issues[len(v.issues)-1].ignored = true }
 
 func (v *validator) err(e *xmldoc.Element, attr, format string, args ...any) {
-	v.addf(severity.Problem, e, attr, format, args...)
+	v.addf(finding.Bad, e, attr, format, args...)
 }
 
 func (v *validator) warn(e *xmldoc.Element, attr, format string, args ...any) {
-	v.addf(severity.Warning, e, attr, format, args...)
+	v.addf(finding.Warning, e, attr, format, args...)
 }
 
 // lineNumber is the line of another element in the text of an issue. It has a type of its own so that Issue.Gist can
@@ -275,7 +275,7 @@ type lineNumber int
 func lineOf(e *xmldoc.Element) lineNumber { return lineNumber(e.Pos().Line) }
 
 // addf is add for a text with a format.
-func (v *validator) addf(level severity.Level, e *xmldoc.Element, attr, format string, args ...any) {
+func (v *validator) addf(level finding.Level, e *xmldoc.Element, attr, format string, args ...any) {
 	v.add(level, e, attr, fmt.Sprintf(format, args...), "")
 	at := slices.IndexFunc(args, func(arg any) bool { _, is := arg.(lineNumber); return is })
 	if at >= 0 { // The gist is the same text with 0 in the place of the line number.

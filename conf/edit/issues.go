@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -35,7 +35,7 @@ func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues
 	for _, i := range issues.All {
 		inEditedService := i.Section() == "rm" && !unchanged[startTag(i.Element())]
 		switch {
-		case i.Severity == severity.Warning:
+		case i.Severity == finding.Warning:
 			issues.Warnings = append(issues.Warnings, i)
 		case i.Schema || i.WrongMachine || inEditedService: // Schema marks a breach of the grammar.
 			issues.Fault = first(issues.Fault, i)

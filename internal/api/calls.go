@@ -109,7 +109,7 @@ var (
 		Daemon: RGManager, Route: "POST /v1/trial", limit: preflightLimit,
 	}
 	// TryHealthChecks has this node try the health checks of a new configuration.
-	TryHealthChecks = Call[HealthTrials, []Finding]{
+	TryHealthChecks = Call[HealthTrials, []AnswerItem]{
 		Daemon: RGManager, Route: "POST /v1/trial/health", limit: preflightLimit,
 	}
 )

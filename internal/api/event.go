@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // EventKind says what an event is. The words are in the files of the history, so a kind keeps its word. Kinds of
@@ -144,7 +145,7 @@ type Event struct {
 	// Attempt is set for EventFenceAttempted.
 	Attempt *FenceAttempt `json:"-"`
 	// Problem is set for EventProblemBegan and EventProblemEnded.
-	Problem *Problem `json:"-"`
+	Problem *finding.Finding `json:"-"`
 }
 
 // Transition is the change of a service between two different states. From is 0 if the service is new to this node,

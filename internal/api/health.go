@@ -1,67 +1,11 @@
 package api
 
 import (
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
-
-// Level says how urgently something needs attention.
-type Level int
-
-// These are the levels of the status page, of its problems and of its rows. There are no others.
-const (
-	// LevelGood means that all is as it should be.
-	LevelGood Level = iota
-	// LevelBusy means that the condition ends by itself, or is intended.
-	LevelBusy
-	// LevelBad means that a person has to act.
-	LevelBad
-)
-
-// MarshalText gives "good", "busy" or "bad".
-func (l Level) MarshalText() ([]byte, error) {
-	return []byte([...]string{"good", "busy", "bad"}[l]), nil
-}
-
-// UnmarshalText is the reverse. A level that it does not know is LevelBad.
-func (l *Level) UnmarshalText(text []byte) error {
-	switch string(text) {
-	case "good":
-		*l = LevelGood
-	case "busy":
-		*l = LevelBusy
-	default:
-		*l = LevelBad
-	}
-	return nil
-}
-
-// ProblemKind is the class of a problem, in small letters with hyphens: "node-offline". Programs
-// select by it, so a kind keeps its name.
-type ProblemKind string
-
-// Problem is something that is not as it should be. Kind and Object identify it.
-type Problem struct {
-	Level Level       `json:"level"`
-	Kind  ProblemKind `json:"kind,omitempty"`
-	// Object is the node, service or device that has the problem. It is empty for the whole cluster.
-	Object string `json:"object,omitempty"`
-	// Since is when the problem began. It is zero if nobody knows.
-	Since time.Time `json:"since,omitzero"`
-	// Text says what is wrong, in one line.
-	Text string `json:"text"`
-	// Remedy says what ends the problem, with the command in quotes. It is empty if the problem passes by itself.
-	Remedy string `json:"remedy,omitempty"`
-	// Stale says that the problem cannot be checked now, because its node is away or its service is not serving. It is
-	// listed until it is seen to have ended.
-	Stale bool `json:"stale,omitempty"`
-}
-
-// Line returns the problem with its remedy.
-func (x Problem) Line() string { return strings.TrimSuffix(x.Text+"; "+x.Remedy, "; ") }
 
 // NodeReport is what a node says about itself. Nodes of different releases exchange it as JSON,
 // so a field keeps its name and its meaning.
@@ -78,9 +22,9 @@ type NodeReport struct {
 	// Config says how long the node has had that Sum.
 	Config Age `json:"config"`
 	// Problems holds those that the node can judge alone. The sender sets their Since. It caps their level at
-	// LevelBusy for a grace period, so that an orderly start or change raises no alarm. Each report replaces the whole
+	// Warning for a grace period, so that an orderly start or change raises no alarm. Each report replaces the whole
 	// list.
-	Problems []Problem `json:"problems,omitempty"`
+	Problems []finding.Finding `json:"problems,omitempty"`
 	// LPAR names the partition of the z/VM system that the node runs on now. It is empty if it is no z/VM guest.
 	LPAR string `json:"lpar,omitempty"`
 	// Links holds the faulty links to peers that are reachable. It is empty if the node does not run corosync.
@@ -100,11 +44,11 @@ type Age struct {
 }
 
 // Level returns the level of a fault of this age.
-func (a Age) Level() Level {
+func (a Age) Level() finding.Level {
 	if a.Lasting {
-		return LevelBad
+		return finding.Bad
 	}
-	return LevelBusy
+	return finding.Warning
 }
 
 // LinkFault is a link of corosync to a peer that loses frames, or does not carry large ones. If it has neither fault,
@@ -123,21 +67,3 @@ type LinkFault struct {
 
 // Down reports whether the link carries nothing.
 func (l LinkFault) Down() bool { return l.LossPercent == 0 && l.MTU == 0 }
-
-// Finding is something that a node has found on its machine. Both texts name the node.
-type Finding struct {
-	Verdict severity.Level `json:"verdict" cbor:"1,keyasint,omitempty"`
-	Text    string         `json:"text" cbor:"2,keyasint,omitempty"`
-	// Fix says what to do, or is "".
-	Fix string `json:"fix,omitempty" cbor:"3,keyasint,omitempty"`
-	// Node is the name of the node that has found it. The node that has asked fills it in.
-	Node string `json:"node,omitempty" cbor:"-"`
-	// Inventory is set only if Verdict is VerdictInventory. It never leaves rgmanager, so it is not in the JSON.
-	Inventory *Inventory `json:"-" cbor:"50,keyasint,omitempty" since:"9"`
-	// UUID is set only if Verdict is VerdictFileSystem. It never leaves rgmanager, so it is not in the JSON.
-	UUID string `json:"-" cbor:"4,keyasint,omitempty"`
-}
-
-// VerdictFileSystem marks a Finding that reports a fact and no fault: the device in its Text holds the file system
-// with its UUID. The node that checks in advance whether all nodes could run a service compares these facts.
-const VerdictFileSystem severity.Level = "identity"

@@ -9,12 +9,8 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/shell"
 )
-
-// VerdictInventory marks a Finding that has nothing but an Inventory. It exists only between the nodes of a preflight.
-const VerdictInventory severity.Level = "inventory"
 
 // Inventories is what a node tells the others about its applications, so that they can be compared.
 // A value is never changed, only replaced.

@@ -26,8 +26,8 @@ type Changeover struct {
 // enabled systemd unit, that can start one of its resources.
 type Rivals struct {
 	// Local says that it is the node that was asked.
-	Local    bool      `json:"local,omitempty"`
-	Findings []Finding `json:"findings,omitempty"`
+	Local    bool         `json:"local,omitempty"`
+	Findings []AnswerItem `json:"findings,omitempty"`
 }
 
 // Request is the body of POST /v2/request: something to do with a service.

@@ -30,6 +30,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -75,15 +76,15 @@ type costlyCheck struct {
 	// ranAt is when the check last succeeded. It is zero if it is due.
 	ranAt time.Time
 	// found is its last result.
-	found []api.Problem
+	found []finding.Finding
 }
 
 // problems returns what check has found, and runs it if that is due. seen is what the check depends on now. After a
 // change of that, the pause between runs is a quarter of the time since the change, up to a limit. If check fails, its
 // last result stands, and the next call tries again.
-func (c *costlyCheck) problems(now time.Time, seen any, check func() ([]api.Problem, error)) []api.Problem {
+func (c *costlyCheck) problems(now time.Time, seen any, check func() ([]finding.Finding, error)) []finding.Finding {
 	pause := costlyEvery
-	if slices.ContainsFunc(c.found, func(x api.Problem) bool { return x.Level != api.LevelGood }) {
+	if slices.ContainsFunc(c.found, func(x finding.Finding) bool { return x.Level != finding.Good }) {
 		pause = costlyAgain
 	}
 	if seen != c.inputs {
@@ -111,7 +112,7 @@ type inspector struct {
 	// loop is the main loop of this daemon.
 	loop *Loop
 	// own returns the problems that this daemon has found itself.
-	own func() []api.Problem
+	own func() []finding.Finding
 
 	// conf is the configuration of the last inspection. sum is its checksum, and secrets are the names that it uses.
 	conf    *config.Config
@@ -119,7 +120,7 @@ type inspector struct {
 	secrets []string
 	// file has the problems of cluster.conf on disk, as of fileStamp.
 	fileStamp fileStamp
-	file      []api.Problem
+	file      []finding.Finding
 	// corosync compares corosync with conf, and programs finds daemons whose program was replaced.
 	corosync, programs costlyCheck
 	// waitForAll is corosync's option wait_for_all.
@@ -136,7 +137,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 		in.conf, in.sum, in.secrets = conf, confchange.Sum(conf), conf.NamedSecrets()
 	}
 	program := fileStampOf(host.NewFS(""), ownProgram()) // That is a real path, which is never below HAOBOX_ROOT.
-	replaced := in.programs.problems(now, program, func() ([]api.Problem, error) {
+	replaced := in.programs.problems(now, program, func() ([]finding.Finding, error) {
 		ctx, cancel := context.WithTimeout(ctx, inspectLimit)
 		defer cancel()
 		return selfcheck.Replaced(node, askReplaced(ctx, in.env)), nil
@@ -152,7 +153,7 @@ func (in *inspector) inspect(ctx context.Context, conf *config.Config) api.NodeR
 		sbdProblems(files, conf, node), in.own(), in.checkLoops(ctx))
 	if localnode.OnCorosync(in.env) {
 		seen := [...]any{conf, fileStampOf(files, corosyncconf.Path)} // Unlike a slice, an array is comparable.
-		found := in.corosync.problems(now, seen, func() ([]api.Problem, error) { return in.checkCorosync(ctx) })
+		found := in.corosync.problems(now, seen, func() ([]finding.Finding, error) { return in.checkCorosync(ctx) })
 		r.Problems = slices.Concat(r.Problems, found, in.checkQdevice(ctx))
 		r.Links = slices.Clone(in.links.faults(ctx, now, conf, int(in.node.ID)))
 	}
@@ -174,7 +175,7 @@ func (in *inspector) lpar(conf *config.Config) string {
 
 // watchFile returns the problems of cluster.conf, and checks the file again if it or the running configuration has
 // changed. changed says the latter. During an activation the two differ on purpose, which is then all that it reports.
-func (in *inspector) watchFile(now time.Time, changed bool) []api.Problem {
+func (in *inspector) watchFile(now time.Time, changed bool) []finding.Finding {
 	if s := fileStampOf(in.env.FS, localnode.File(in.env)); changed || s != in.fileStamp {
 		in.fileStamp = s
 		in.file = in.checkFile()
@@ -193,7 +194,7 @@ func (in *inspector) activationUnderWay(now time.Time) bool {
 }
 
 // checkFile compares cluster.conf on disk with the running configuration.
-func (in *inspector) checkFile() []api.Problem {
+func (in *inspector) checkFile() []finding.Finding {
 	f := selfcheck.File{Name: localnode.File(in.env), Conf: in.conf}
 	text, err := in.env.FS.ReadFile(f.Name)
 	f.Missing = errors.Is(err, fs.ErrNotExist)
@@ -210,7 +211,7 @@ func (in *inspector) checkFile() []api.Problem {
 	return f.Check(in.node.Name, in.conf)
 }
 
-func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
+func (in *inspector) checkDisk(ctx context.Context) []finding.Finding {
 	if in.conf.Quorumd == nil {
 		return nil
 	}
@@ -226,7 +227,7 @@ func (in *inspector) checkDisk(ctx context.Context) []api.Problem {
 }
 
 // checkAlerts returns a problem for each alert that lacks a file on this node, or whose last attempt has failed.
-func (in *inspector) checkAlerts() []api.Problem {
+func (in *inspector) checkAlerts() []finding.Finding {
 	var missing []config.Alert
 	var failed []selfcheck.Failure
 	for _, a := range in.conf.Alerts() {
@@ -269,7 +270,7 @@ func noteAttempt(files platform.FS, to config.Alert, err error) {
 
 // checkCorosync compares the running corosync with the configuration. It also saves corosync's links and its option
 // wait_for_all in the inspector, so that the cheap checks need not ask corosync for them.
-func (in *inspector) checkCorosync(ctx context.Context) ([]api.Problem, error) {
+func (in *inspector) checkCorosync(ctx context.Context) ([]finding.Finding, error) {
 	id, running, err := in.cmap.Read(ctx)
 	if err != nil {
 		return nil, err
@@ -330,7 +331,7 @@ func (w *loopWatch) daemonHangs(ctx context.Context, env platform.Env, d api.Dae
 }
 
 // checkLoops returns a problem if fenced, rgmanager or ricci's worker hangs. checkDisk covers qdiskd.
-func (in *inspector) checkLoops(ctx context.Context) (found []api.Problem) {
+func (in *inspector) checkLoops(ctx context.Context) (found []finding.Finding) {
 	if in.fenced.hangs(ctx, func(ctx context.Context) error { return in.loop.Do(ctx, func() {}) }) {
 		found = append(found, statuspage.Hangs(api.Fenced, in.node.Name))
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/platform"
 )
@@ -78,7 +79,7 @@ func (a *NodeAlerts) Close() {
 // Raise sends a problem of a node to the receivers that have not got that cause yet, and does not wait. It calls
 // describe at most once, and only if there is such a receiver. A problem without a text is not sent. Call Raise again
 // and again while the problem lasts: only a later call repeats a delivery that was given up.
-func (a *NodeAlerts) Raise(conf *config.Config, node, cause string, describe func() api.Problem) {
+func (a *NodeAlerts) Raise(conf *config.Config, node, cause string, describe func() finding.Finding) {
 	problem, boot := sync.OnceValue(describe), uptime.Now(a.env.FS).Boot
 	for _, to := range conf.Alerts() {
 		// Each pair of a receiver and a cause has its own file.
@@ -135,7 +136,7 @@ func (a *NodeAlerts) readSent(file string) (sent sentAlert) {
 
 // startNotifications returns the notifications for the beginning and the end of a problem that keeps a node from
 // starting.
-func startNotifications(node string, p api.Problem) (began, ended alert.Notification) {
+func startNotifications(node string, p finding.Finding) (began, ended alert.Notification) {
 	p.Object, p.Text = node, node+" cannot start: "+p.Text
 	began = alert.Describe(api.Event{Kind: api.EventProblemBegan, Node: node, Problem: &p})
 	ended = alert.Describe(api.Event{Kind: api.EventProblemEnded, Node: node, Problem: &p})

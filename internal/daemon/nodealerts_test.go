@@ -16,9 +16,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
@@ -43,7 +43,7 @@ func TestNodeAlerts(t *testing.T) {
 	const reboot = "reboot"
 	for i, step := range []struct {
 		// kind is "" when the node has started.
-		kind api.ProblemKind
+		kind finding.Kind
 		want []string
 	}{
 		{statuspage.KindStaysOut, []string{"/a problem-began n1 c: n1 cannot start: why; how"}},
@@ -65,8 +65,8 @@ func TestNodeAlerts(t *testing.T) {
 			a.Resolve(conf)
 		}
 		for i := 0; i < 2 && step.kind != ""; i++ {
-			a.Raise(conf, "n1", string(step.kind), func() api.Problem {
-				return api.Problem{Kind: step.kind, Text: "why", Remedy: "how"}
+			a.Raise(conf, "n1", string(step.kind), func() finding.Finding {
+				return finding.Finding{Kind: step.kind, Text: "why", Remedy: "how"}
 			})
 		}
 		a.sending.Wait()
@@ -120,8 +120,8 @@ func TestNodeAlerts_LateReceiver(t *testing.T) {
 		{resendMax, true, 0}} {
 		env.Clock.Advance(step.after)
 		up.Store(step.up)
-		a.Raise(conf, "n1", "cause", func() api.Problem {
-			return api.Problem{Kind: statuspage.KindStaysOut, Text: "why"}
+		a.Raise(conf, "n1", "cause", func() finding.Finding {
+			return finding.Finding{Kind: statuspage.KindStaysOut, Text: "why"}
 		})
 		a.sending.Wait()
 		if got := attempts.Swap(0); got != step.want {

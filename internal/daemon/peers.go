@@ -6,10 +6,10 @@ package daemon
 
 import (
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // serveStartingNodes starts this node's configapply.Responder, which gives those answers on a UDP port. Only the first
@@ -39,7 +39,7 @@ func (d *Daemon) OnWrongMachine(f func(node string, m config.Machine)) {
 }
 
 // outsiders returns a problem for each old or removed machine that the responder has heard from lately.
-func (d *Daemon) outsiders() (problems []api.Problem) {
+func (d *Daemon) outsiders() (problems []finding.Finding) {
 	responder := d.responder.Load()
 	if responder == nil {
 		return nil

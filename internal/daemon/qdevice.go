@@ -7,21 +7,21 @@ import (
 	"regexp"
 
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
 // checkQdevice reports a quorum device that has lost its server although corosync still shows its vote. That happens
 // with the algorithm lms and the option wait_for_all, and the vote is gone at the next change of the members.
 // tools/findings/qdevice-lms-shows-a-vote-without-qnetd.sh reproduces it.
-func (in *inspector) checkQdevice(ctx context.Context) []api.Problem {
+func (in *inspector) checkQdevice(ctx context.Context) []finding.Finding {
 	q := in.conf.Qdevice
 	mayShowFalseVote := q != nil && q.Algorithm == config.QdeviceLMS && in.waitForAll
 	if !mayShowFalseVote || QdeviceConnected(ctx, in.env) {
 		return nil
 	}
-	return []api.Problem{statuspage.QdeviceNotVoting(q.Host, in.node.Name)}
+	return []finding.Finding{statuspage.QdeviceNotVoting(q.Host, in.node.Name)}
 }
 
 // QdeviceConnected reports whether corosync-qdevice of this node has a connection to corosync-qnetd.

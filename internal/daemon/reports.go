@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/engine"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/corosync"
 )
@@ -59,7 +60,7 @@ type reporter struct {
 
 // ReportOnNode starts the reports of this node, and serves those of all nodes. devices returns
 // what the daemon knows of z/VM, and own the problems that it has found itself. Any goroutine may call them.
-func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, own func() []api.Problem) {
+func (d *Daemon) ReportOnNode(e cluster.Engine, devices func() []selfcheck.Device, own func() []finding.Finding) {
 	ctx, cancel := context.WithCancel(context.Background())
 	r := &reporter{d: d, engine: e, ctx: ctx, loop: StartLoop(ctx, d.Env.Clock), stopTimer: func() {}}
 	r.repeats, r.stopRepeat = StartLoop(ctx, d.Env.Clock), func() {}
@@ -96,7 +97,7 @@ func (r *reporter) report() {
 	r.send(r.board.Offer(r.d.Env.Clock.Now(), report))
 	r.mu.Unlock()
 	pause := cluster.UntilBeat(r.d.Env.Clock.Now())
-	hasProblem := slices.ContainsFunc(report.Problems, func(x api.Problem) bool { return x.Level != api.LevelGood })
+	hasProblem := slices.ContainsFunc(report.Problems, func(x finding.Finding) bool { return x.Level != finding.Good })
 	if len(report.Links) > 0 || hasProblem {
 		pause = min(pause, reportPauseWithProblems)
 		r.d.Loop.Post(r.d.Refresh) // The repair may be a new configuration, so the daemon looks for one.

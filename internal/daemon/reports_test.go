@@ -10,11 +10,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform/host"
 )
@@ -28,9 +28,9 @@ func TestWatchFile(t *testing.T) {
 		t.Fatal(err)
 	}
 	in := inspector{env: env.Env, conf: conf}
-	finds := func(after time.Duration, want api.ProblemKind) {
+	finds := func(after time.Duration, want finding.Kind) {
 		t.Helper()
-		var got api.ProblemKind
+		var got finding.Kind
 		for _, x := range in.watchFile(time.Now().Add(after), true) {
 			got += x.Kind
 		}
@@ -89,7 +89,7 @@ func TestCostly(t *testing.T) {
 	pass := func(d time.Duration, seen any) int {
 		runs = 0
 		for end := now.Add(d); now.Before(end); now = now.Add(cluster.Beat) {
-			c.problems(now, seen, func() ([]api.Problem, error) { runs++; return nil, nil })
+			c.problems(now, seen, func() ([]finding.Finding, error) { runs++; return nil, nil })
 		}
 		return runs
 	}

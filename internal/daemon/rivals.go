@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -22,9 +22,9 @@ const rivalsFile = RunDir + "/rgmanager.rivals"
 
 // NoteRivals records the rivals of this node for its report, unless they are unchanged. It leaves out the findings
 // that only say that something could not be checked.
-func NoteRivals(files platform.FS, found []api.Finding) error {
-	found = slices.DeleteFunc(slices.Clone(found), func(x api.Finding) bool {
-		return x.Verdict == severity.Unknown
+func NoteRivals(files platform.FS, found []finding.Finding) error {
+	found = slices.DeleteFunc(slices.Clone(found), func(x finding.Finding) bool {
+		return x.Level == finding.Unknown
 	})
 	switch {
 	case slices.Equal(found, notedRivals(files)):
@@ -32,16 +32,17 @@ func NoteRivals(files platform.FS, found []api.Finding) error {
 	case len(found) == 0:
 		return files.Remove(rivalsFile)
 	}
-	text, _ := json.Marshal(found) // It cannot fail, because the JSON of a Finding has only strings.
+	text, _ := json.Marshal(api.NodeAnswer{Findings: found}.Items()) // It has only strings.
 	return files.WriteFile(rivalsFile, text, 0o600)
 }
 
 // notedRivals returns what NoteRivals has recorded. A file that is missing or damaged counts as empty.
-func notedRivals(files platform.FS) (found []api.Finding) {
-	if text, err := files.ReadFile(rivalsFile); err != nil || json.Unmarshal(text, &found) != nil {
+func notedRivals(files platform.FS) []finding.Finding {
+	var items []api.AnswerItem
+	if text, err := files.ReadFile(rivalsFile); err != nil || json.Unmarshal(text, &items) != nil {
 		return nil
 	}
-	return found
+	return api.AnswerOf(items).Findings
 }
 
 // rivalsLimit bounds the question to rgmanager, which waits 4 s for the other nodes. Our choice.
@@ -49,18 +50,18 @@ const rivalsLimit = 6 * time.Second
 
 // AskRivals returns what the rgmanagers of the other nodes find, and with local also that of
 // this node. It returns nothing if rgmanager is not running.
-func AskRivals(ctx context.Context, env platform.Env, local bool) (out []api.Finding) {
+func AskRivals(ctx context.Context, env platform.Env, local bool) (out []finding.Finding) {
 	all, err := api.GetRivals.Call(ctx, api.NewClient(env.FS).WithLimit(rivalsLimit))
 	if api.IsNotRunning(err) {
 		return nil
 	}
 	if err != nil {
 		text := "cannot ask the nodes what starts resources outside the cluster: " + err.Error()
-		return []api.Finding{{Verdict: severity.Unknown, Text: text}}
+		return []finding.Finding{{Level: finding.Unknown, Text: text}}
 	}
 	for _, node := range all {
 		if local || !node.Local {
-			out = append(out, node.Findings...)
+			out = append(out, api.AnswerOf(node.Findings).Findings...)
 		}
 	}
 	return out

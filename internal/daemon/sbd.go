@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/sbd"
 )
@@ -104,12 +105,12 @@ func notedSBDFault(files platform.FS) string {
 }
 
 // sbdProblems returns the problem for the node's report if it is fenced with sbd and is unguarded.
-func sbdProblems(files platform.FS, conf *config.Config, node string) []api.Problem {
+func sbdProblems(files platform.FS, conf *config.Config, node string) []finding.Finding {
 	if conf.SBDSlots(conf.Node(node)) == nil {
 		return nil
 	}
 	if fault := notedSBDFault(files); fault != "" {
-		return []api.Problem{statuspage.Unguarded(node, fault)}
+		return []finding.Finding{statuspage.Unguarded(node, fault)}
 	}
 	return nil
 }
@@ -125,7 +126,7 @@ func Unguarded(files platform.FS, node string) bool {
 
 // noteUnguarded saves on disk which of the reporting nodes are unguarded. Nodes without a report keep their state.
 func noteUnguarded(files platform.FS, reports []api.NodeReport) (err error) {
-	isUnguarded := func(p api.Problem) bool { return p.Kind == statuspage.KindUnguarded }
+	isUnguarded := func(p finding.Finding) bool { return p.Kind == statuspage.KindUnguarded }
 	for _, r := range reports {
 		reported := slices.ContainsFunc(r.Problems, isUnguarded)
 		switch saved := Unguarded(files, r.Node); {

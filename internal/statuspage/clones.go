@@ -2,8 +2,8 @@
 // replicated database. A "role" is the service with <promote>, which makes the instance on its node the primary. The
 // "synchronous standby" is the instance that every commit waits for, so a failover to it loses nothing.
 //
-// To judge something means to add its problems to the page, and to give it a level. The levels are ordered: LevelGood,
-// then LevelBusy for what ends by itself, then LevelBad.
+// To judge something means to add its problems to the page, and to give it a level. The levels are ordered: Good,
+// then Warning for what ends by itself, then Bad.
 
 package statuspage
 
@@ -15,25 +15,26 @@ import (
 
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // The kinds of problems with replicated data.
 const (
-	KindNoFailover   api.ProblemKind = "no-failover"
-	KindNotStreaming api.ProblemKind = "not-streaming"
-	KindWaitEligible api.ProblemKind = "wait-eligible"
+	KindNoFailover   finding.Kind = "no-failover"
+	KindNotStreaming finding.Kind = "not-streaming"
+	KindWaitEligible finding.Kind = "wait-eligible"
 )
 
 // Instance is one instance of a clone, in the row of that clone.
 type Instance struct {
 	// Name is the name that commands take for it, such as "pg@n1".
-	Name  string    `json:"name"`
-	Node  string    `json:"node"`
-	Level api.Level `json:"level"`
-	State string    `json:"state"`
-	Flags []string  `json:"flags,omitempty"`
+	Name  string        `json:"name"`
+	Node  string        `json:"node"`
+	Level finding.Level `json:"level"`
+	State string        `json:"state"`
+	Flags []string      `json:"flags,omitempty"`
 	// Health says whether it serves.
 	Health Serving `json:"health,omitzero"`
 	// Role says whether the instance is promoted, with the values of api.Service.Role.
@@ -247,34 +248,35 @@ func (j *serviceJudge) cloneRow(name string) ServiceRow {
 	return row
 }
 
-// settling returns the level of missing replication: LevelBusy until slowAfter has passed since the latest of some
-// transitions, because it may still be starting, and LevelBad after that.
-func (j *serviceJudge) settling(times ...time.Time) api.Level {
+// settling returns the level of missing replication: Warning until slowAfter has passed since the latest of some
+// transitions, because it may still be starting, and Bad after that.
+func (j *serviceJudge) settling(times ...time.Time) finding.Level {
 	if j.f.Now.Sub(slices.MaxFunc(times, time.Time.Compare)) < slowAfter {
-		return api.LevelBusy
+		return finding.Warning
 	}
-	return api.LevelBad
+	return finding.Bad
 }
 
 // judgeStream adds the problem of a standby that the primary does not list, and returns its level.
-func (j *serviceJudge) judgeStream(g api.Service, c *Instance) api.Level {
+func (j *serviceJudge) judgeStream(g api.Service, c *Instance) finding.Level {
 	unlistedStandby := g.Role == api.RoleUnpromoted && c.Follower == nil
 	if !unlistedStandby || g.Wait.For != "" {
-		return api.LevelGood
+		return finding.Good
 	}
 	role := promoter(j.f.Status, g.InstanceOf)
 	primaryWouldListIt := role != nil && role.Replication.Synchronous && role.Wait.For == ""
 	if !primaryWouldListIt {
-		return api.LevelGood
+		return finding.Good
 	}
 	// ProblemBypassed means that the primary cannot make its commits wait for a standby, and so does not list it.
 	if reports(role.Replication.On(role.OwnerName), resource.ProblemBypassed) {
 		c.Why = "it cannot become the synchronous standby"
-		return api.LevelBusy // The primary's problem has the cause.
+		return finding.Warning // The primary's problem has the cause.
 	}
-	problem := api.Problem{Level: j.settling(g.Transition, role.Transition), Kind: KindNotStreaming, Object: c.Name,
-		Text: c.Name + " is not replicating from " + role.OwnerName + ", or is falling behind"}
-	if problem.Level == api.LevelBad {
+	problem := finding.Finding{Level: j.settling(g.Transition, role.Transition), Kind: KindNotStreaming,
+		Object: c.Name,
+		Text:   c.Name + " is not replicating from " + role.OwnerName + ", or is falling behind"}
+	if problem.Level == finding.Bad {
 		problem.Remedy = "check the network between them; rgmanager.log on " + c.Node +
 			" shows what the instance is doing"
 	}
@@ -294,16 +296,16 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 	}
 	row.Failover = FailoverOf(j.f.Status, &g)
 	if node := g.Replication.AwaitsFencing; node != "" && row.Failover != nil {
-		j.addProblem(api.LevelBad, resource.ProblemCommitsWait, row.Name,
+		j.addProblem(finding.Bad, resource.ProblemCommitsWait, row.Name,
 			"the commits of "+row.Name+" wait until its synchronous standby "+node+" is fenced",
 			`"haobox why `+shell.Word(node)+`" shows the progress`)
-		row.Level = api.LevelBad
+		row.Level = finding.Bad
 	}
 	lacksStandby := g.Replication.Synchronous && g.Replication.SyncStandby == ""
 	if row.Failover == nil || !lacksStandby {
 		return // A standby that exists but could not be promoted is reported by judgeData.
 	}
-	problem := api.Problem{Level: api.LevelBad, Kind: KindNoFailover, Object: row.Name,
+	problem := finding.Finding{Level: finding.Bad, Kind: KindNoFailover, Object: row.Name,
 		Text: row.Name + " has no synchronous standby: a failover is not possible now"}
 	for _, name := range g.Replication.Instances {
 		problem.Remedy = "bring another instance of " + shortName(name) + " back; " +
@@ -316,7 +318,7 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 		}
 	}
 	// No remedy is given while a standby may still come, or if the primary's own problem has the cause.
-	if problem.Level != api.LevelBad || reports(g.Replication.On(g.OwnerName), resource.ProblemBypassed) {
+	if problem.Level != finding.Bad || reports(g.Replication.On(g.OwnerName), resource.ProblemBypassed) {
 		problem.Remedy = ""
 	}
 	row.Level = max(row.Level, problem.Level)
@@ -325,31 +327,31 @@ func (j *serviceJudge) judgeFailover(g api.Service, row *ServiceRow) {
 
 // ofRelation returns the problem of a service that waits for an instance, a promotion or another service. The caller
 // adds the text.
-func (j *serviceJudge) ofRelation(g api.Service) api.Problem {
+func (j *serviceJudge) ofRelation(g api.Service) finding.Finding {
 	name, on := shortName(g.ConfiguredName()), g.Wait.On
-	problem := api.Problem{Level: api.LevelBad}
+	problem := finding.Finding{Level: finding.Bad}
 	switch g.Wait.For {
 	case api.WaitForInstance:
-		problem.Kind, problem.Level = KindWaitDependency, api.LevelBusy
+		problem.Kind, problem.Level = KindWaitDependency, finding.Warning
 		problem.Remedy = `"haobox why ` + shell.Word(name) + `" shows which instance`
 		// A disabled instance will not start by itself. Wait.On has only its node, so its clone is found in the text.
 		for _, c := range j.f.Status.Services {
 			needed := g.Replication == nil || slices.Contains(g.Replication.Instances, c.InstanceOf)
 			awaited := needed && c.InstanceOn == on && strings.Contains(g.Wait.Text, shortName(c.InstanceOf))
 			if awaited && c.State == api.ServiceDisabled {
-				problem.Level = api.LevelBad
+				problem.Level = finding.Bad
 				problem.Remedy = `start both with "haobox service start ` + shell.Word(shortName(c.InstanceOf)) + `"`
 			}
 		}
 	case api.WaitForService:
-		problem.Kind, problem.Level = KindWaitDependency, api.LevelBusy
+		problem.Kind, problem.Level = KindWaitDependency, finding.Warning
 		problem.Remedy = `see "haobox why ` + shell.Word(shortName(on)) + `"`
 	case api.WaitForPromotable:
 		problem.Kind, problem.Remedy = KindWaitEligible, eligibleRemedy(g)
 	case api.WaitForDecision:
 		problem.Kind, problem.Remedy = KindWaitDecision, decisionRemedy(g)
 	default:
-		problem.Level, problem.Kind = api.LevelBusy, KindChanging
+		problem.Level, problem.Kind = finding.Warning, KindChanging
 	}
 	return problem
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // noForecast is the reason why nothing is promised without rgmanager's answer.
@@ -175,7 +176,7 @@ func (f Facts) obstacle() string {
 	var reported Page
 	reported.judgeReports(f)
 	for _, x := range reported.Problems {
-		if x.Kind == KindSSIMemberAway && x.Level == api.LevelBad { // the last proof does not know of that yet
+		if x.Kind == KindSSIMemberAway && x.Level == finding.Bad { // the last proof does not know of that yet
 			return "fence device " + x.Object + " may fail without a member of its SSI cluster"
 		}
 	}

@@ -11,17 +11,18 @@ import (
 
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // The kinds of problems that the data of an instance show. Its agent names further ones.
 const (
-	KindWaitDecision   api.ProblemKind = "wait-decision"
-	KindDiskStalled    api.ProblemKind = "disk-stalled"
-	KindStandbyUnfit   api.ProblemKind = "standby-unfit"
-	KindStandbyStale   api.ProblemKind = "standby-stale"
-	KindSettingsDiffer api.ProblemKind = "settings-differ"
-	KindClientsDiffer  api.ProblemKind = "client-rules-differ"
+	KindWaitDecision   finding.Kind = "wait-decision"
+	KindDiskStalled    finding.Kind = "disk-stalled"
+	KindStandbyUnfit   finding.Kind = "standby-unfit"
+	KindStandbyStale   finding.Kind = "standby-stale"
+	KindSettingsDiffer finding.Kind = "settings-differ"
+	KindClientsDiffer  finding.Kind = "client-rules-differ"
 )
 
 // unfit returns why the promotion of an instance would fail now, or "".
@@ -60,17 +61,17 @@ func missingSlots(standby, primary resource.Health) []string {
 }
 
 // judgeData adds the problems that the checks of a database's instance have seen, and returns the worst level. service
-// is the instance as rgmanager reports it, and row is its row on the page. A minor problem gets LevelBusy, which lies
+// is the instance as rgmanager reports it, and row is its row on the page. A minor problem gets Warning, which lies
 // between good and bad.
-func (j *serviceJudge) judgeData(service api.Service, row *Instance) (worst api.Level) {
+func (j *serviceJudge) judgeData(service api.Service, row *Instance) (worst finding.Level) {
 	isRole := func(s api.Service) bool { return promotes(&s, service.InstanceOf) }
 	i := slices.IndexFunc(j.f.Status.Services, isRole)
 	if i < 0 || service.State != api.ServiceStarted {
-		return api.LevelGood
+		return finding.Good
 	}
 	role := j.f.Status.Services[i] // promotes has checked that its Replication is not nil.
-	add := func(level api.Level, kind api.ProblemKind, text, remedy string) {
-		j.add(api.Problem{Level: level, Kind: kind, Object: row.Name, Text: row.Name + text, Remedy: remedy})
+	add := func(level finding.Level, kind finding.Kind, text, remedy string) {
+		j.add(finding.Finding{Level: level, Kind: kind, Object: row.Name, Text: row.Name + text, Remedy: remedy})
 		worst = max(worst, level)
 	}
 	d := role.Replication.On(service.InstanceOn)
@@ -80,35 +81,35 @@ func (j *serviceJudge) judgeData(service api.Service, row *Instance) (worst api.
 	})
 	switch {
 	case d.Health.Stalled != "" && !stallListed:
-		add(api.LevelBad, KindDiskStalled, " is stalled: "+d.Health.Stalled, "check the storage on "+d.Node)
+		add(finding.Bad, KindDiskStalled, " is stalled: "+d.Health.Stalled, "check the storage on "+d.Node)
 	case d.Health.Unfit != "":
-		add(api.LevelBad, KindStandbyUnfit, " could not be promoted: "+d.Health.Unfit, "fix that on "+d.Node)
+		add(finding.Bad, KindStandbyUnfit, " could not be promoted: "+d.Health.Unfit, "fix that on "+d.Node)
 	case d.Stale && row.Follower != nil:
-		add(api.LevelBusy, KindStandbyStale, " is lagging in replay, so it does not get the read-only address", "")
+		add(finding.Warning, KindStandbyStale, " is lagging in replay, so it does not get the read-only address", "")
 	}
 	for _, p := range d.Health.Problems {
 		if p.Kind == resource.ProblemCommitsWait && role.Replication.AwaitsFencing != "" {
 			continue // The commits wait for a fencing, which judgeFailover reports.
 		}
-		level := api.LevelBad
+		level := finding.Bad
 		if p.Minor {
-			level = api.LevelBusy
+			level = finding.Warning
 		}
-		add(level, api.ProblemKind(p.Kind), ": "+p.Text, p.Remedy)
+		add(level, finding.Kind(p.Kind), ": "+p.Text, p.Remedy)
 	}
 	primary := role.Replication.On(role.OwnerName).Health
 	if clientsDiffer(d.Health.Digests, primary.Digests) && !d.Remote { // Only a person promotes a remote instance.
-		add(api.LevelBad, KindClientsDiffer,
+		add(finding.Bad, KindClientsDiffer,
 			" and the primary have different client rules in pg_hba.conf, so one of them may refuse clients",
 			`make those rules the same; "haobox postgres hba" changes all instances`)
 	}
 	if names := missingSlots(d.Health, primary); len(names) > 0 {
-		add(api.LevelBusy, resource.ProblemSlot, " has no current copy of these logical slots, so a failover to it "+
+		add(finding.Warning, resource.ProblemSlot, " has no current copy of these logical slots, so a failover to it "+
 			"may lose them: "+strings.Join(names, ", "),
 			"wait until their subscribers have caught up; if this persists, the server's log has the reason")
 	}
 	if names := drift(d.Health.Digests, primary.Digests); names != nil {
-		add(api.LevelBusy, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),
+		add(finding.Warning, KindSettingsDiffer, " differs from the primary in "+strings.Join(names, ", "),
 			`"haobox postgres set" and "haobox postgres hba" change all instances`)
 	}
 	return worst

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // KindDiskFull is the problem of a service whose disk is almost out of space or inodes.
-const KindDiskFull api.ProblemKind = "disk-almost-full"
+const KindDiskFull finding.Kind = "disk-almost-full"
 
 // DiskRemedy says what to do about a disk of a service that is almost full.
 func DiskRemedy(service string, d api.ServiceDisk) string {
@@ -31,6 +32,6 @@ func (j *serviceJudge) judgeDisks(g api.Service, row *ServiceRow) {
 	}
 	if texts != nil {
 		text := "is running out of disk space: " + phrase.Clauses(texts)
-		j.reporter(row)(api.LevelBad, KindDiskFull, time.Time{}, text, remedy)
+		j.reporter(row)(finding.Bad, KindDiskFull, time.Time{}, text, remedy)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 func TestJudge_DiskAlmostFull(t *testing.T) {
@@ -19,8 +20,8 @@ func TestJudge_DiskAlmostFull(t *testing.T) {
 		t.Fatalf("before: %+v; after: %+v, and it can lose %v", before.Problems, p.Problems, p.CanLose)
 	}
 	name := shortName(g.Name)
-	want := api.Problem{
-		Level: api.LevelBad, Kind: KindDiskFull, Object: name,
+	want := finding.Finding{
+		Level: finding.Bad, Kind: KindDiskFull, Object: name,
 		Text:   name + " is running out of disk space: /srv/a b uses 97% of its inodes and 12% of 20 GiB",
 		Remedy: `delete files, or enlarge the disk and run "haobox service grow ` + name + ` '/srv/a b'"`,
 	}

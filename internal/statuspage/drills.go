@@ -6,11 +6,12 @@ import (
 
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // KindDrillFailed is a step of a drill that has failed, and has not passed since.
-const KindDrillFailed api.ProblemKind = "drill-failed"
+const KindDrillFailed finding.Kind = "drill-failed"
 
 // judgeDrills copies the results of drills to the page, and adds a problem for each step that has failed. A drill is a
 // failover test of a service or a site. The results of a service that no longer exists are left out, but only if the
@@ -25,8 +26,8 @@ func (p *Page) judgeDrills(f Facts) {
 		}
 		p.Drills = append(p.Drills, r)
 		if !r.Passed {
-			p.add(api.Problem{
-				Level: api.LevelBad, Kind: KindDrillFailed, Object: r.Service, Since: r.Time,
+			p.add(finding.Finding{
+				Level: finding.Bad, Kind: KindDrillFailed, Object: r.Service, Since: r.Time,
 				Text:   fmt.Sprintf("%s failed the %s step of a drill: %s", r.Service, r.Step, r.Detail),
 				Remedy: fmt.Sprintf(`fix the cause, then run "haobox drill %s"`, shell.Join(retryArgs)),
 			})

@@ -20,24 +20,25 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/fence"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // Incident is one cause with all problems that follow from it.
 type Incident struct {
 	// Level is that of its worst problem.
-	Level api.Level `json:"level"`
+	Level finding.Level `json:"level"`
 	// Headline says in one line which services are down, if any, and what the cause is.
 	Headline string `json:"headline"`
 	// Down names the services that do not serve their clients because of it.
 	Down []string `json:"down,omitempty"`
 	// Cause is what has to be fixed. For a fence device it is of the kind fencing-broken, and speaks of the device.
-	Cause api.Problem `json:"cause"`
+	Cause finding.Finding `json:"cause"`
 	// Fault is set if the cause is a fence device.
 	Fault *FenceFault `json:"fence_fault,omitempty"`
 	// Effects are what follows from the cause, without the output of fence agents, and without remedies.
-	Effects []api.Problem `json:"effects"`
+	Effects []finding.Finding `json:"effects"`
 	// Problems are those of the page that belong to the incident, unchanged.
-	Problems []api.Problem `json:"problems"`
+	Problems []finding.Finding `json:"problems"`
 	// LastError is the application's own error, if the cause is a service that has written one.
 	LastError api.LastError `json:"last_error,omitzero"`
 
@@ -46,8 +47,9 @@ type Incident struct {
 }
 
 // Has reports whether a problem belongs to the incident.
-func (x Incident) Has(kind api.ProblemKind, object string) bool {
-	return slices.ContainsFunc(x.Problems, func(p api.Problem) bool { return p.Kind == kind && p.Object == object })
+func (x Incident) Has(kind finding.Kind, object string) bool {
+	is := func(p finding.Finding) bool { return p.Kind == kind && p.Object == object }
+	return slices.ContainsFunc(x.Problems, is)
 }
 
 // Incidents returns the page's problems grouped by cause. The incident that keeps most services down comes first, and
@@ -75,7 +77,7 @@ func (p *Page) Incidents() []Incident {
 	for _, row := range p.Services {
 		for _, problem := range g.whyDown(row) {
 			in := &all[place[g.root(problem)]]
-			if in.Level == api.LevelBad { // At a lower level, the service is down on purpose.
+			if in.Level == finding.Bad { // At a lower level, the service is down on purpose.
 				in.Down = append(in.Down, row.Name)
 				break
 			}
@@ -102,7 +104,7 @@ type grouping struct {
 	parent []int
 	// index has the first problem of each identity, and ofKind the first of each kind.
 	index  map[identity]int
-	ofKind map[api.ProblemKind]int
+	ofKind map[finding.Kind]int
 	// ofDevice has the first problem that shows the failure of a fence device.
 	ofDevice map[string]int
 	// faults has the failed fence device of each node, or nil.
@@ -115,7 +117,7 @@ type grouping struct {
 }
 
 func newGrouping(p *Page) *grouping {
-	g := &grouping{Page: p, index: map[identity]int{}, ofKind: map[api.ProblemKind]int{}, ofDevice: map[string]int{},
+	g := &grouping{Page: p, index: map[identity]int{}, ofKind: map[finding.Kind]int{}, ofDevice: map[string]int{},
 		faults: map[string]*FenceFault{}, services: map[string]*ServiceRow{}, instanceNodes: map[string]string{},
 		lostInstance: map[string]int{}}
 	for _, n := range p.Nodes {
@@ -157,10 +159,10 @@ func (g *grouping) findLostInstances() {
 
 // faultOf returns the failure of a fence device that a problem shows, or nil. A node that only waits for its fencing
 // shows none.
-func (g *grouping) faultOf(x api.Problem) *FenceFault {
+func (g *grouping) faultOf(x finding.Finding) *FenceFault {
 	_, inMaintenance := g.ofKind[KindMaintenance]
 	proofFailed := x.Kind == KindFencingBroken && !x.Stale
-	fencingFailed := x.Kind == KindNodeUnfenced && x.Level == api.LevelBad && !inMaintenance
+	fencingFailed := x.Kind == KindNodeUnfenced && x.Level == finding.Bad && !inMaintenance
 	if proofFailed || fencingFailed {
 		return g.faults[x.Object]
 	}
@@ -194,7 +196,7 @@ func (g *grouping) link(i int) {
 }
 
 // find returns those problems of an object that exist, in the order of the kinds.
-func (g *grouping) find(object string, kinds ...api.ProblemKind) (found []int) {
+func (g *grouping) find(object string, kinds ...finding.Kind) (found []int) {
 	for _, kind := range kinds {
 		if i, exists := g.index[identity{kind, object}]; exists {
 			found = append(found, i)
@@ -204,7 +206,7 @@ func (g *grouping) find(object string, kinds ...api.ProblemKind) (found []int) {
 }
 
 // first returns the first problem of each of the kinds, whatever its object.
-func (g *grouping) first(kinds ...api.ProblemKind) (found []int) {
+func (g *grouping) first(kinds ...finding.Kind) (found []int) {
 	for _, kind := range kinds {
 		if i, exists := g.ofKind[kind]; exists {
 			found = append(found, i)
@@ -215,7 +217,7 @@ func (g *grouping) first(kinds ...api.ProblemKind) (found []int) {
 
 // causes returns the problems from which x may follow, the likeliest first. Where the list ends with g.first(x.Kind),
 // all problems of that kind without another cause form one incident. The list may contain x itself, which link skips.
-func (g *grouping) causes(x api.Problem) []int {
+func (g *grouping) causes(x finding.Finding) []int {
 	if x.Stale {
 		return slices.Concat(g.absence(x.Object), g.outage(x.Object), g.find(x.Object, KindServiceFrozen))
 	}
@@ -224,7 +226,7 @@ func (g *grouping) causes(x api.Problem) []int {
 	case KindNodeOffline:
 		return slices.Concat(noQuorum, g.stuck(x.Object))
 	case KindNodeUnfenced:
-		if x.Level != api.LevelBad { // The fencing is under way, and needs no person yet.
+		if x.Level != finding.Bad { // The fencing is under way, and needs no person yet.
 			return slices.Concat(noQuorum, g.find(x.Object, KindNodeOffline))
 		}
 		return slices.Concat(noQuorum, g.first(KindMaintenance), g.deviceCauses(g.faultOf(x)))
@@ -264,7 +266,7 @@ func (g *grouping) causes(x api.Problem) []int {
 // stuck returns the problem of a node whose fencing needs a person.
 func (g *grouping) stuck(node string) []int {
 	return slices.DeleteFunc(g.find(node, KindNodeUnfenced), func(i int) bool {
-		return g.Problems[i].Level != api.LevelBad
+		return g.Problems[i].Level != finding.Bad
 	})
 }
 
@@ -299,7 +301,7 @@ func (g *grouping) devicesUsedBy(node string) (found []int) {
 }
 
 // serviceCauses is causes for the problems of services and instances.
-func (g *grouping) serviceCauses(x api.Problem) []int {
+func (g *grouping) serviceCauses(x finding.Finding) []int {
 	row := cmp.Or(g.services[x.Object], &ServiceRow{})
 	var away []int
 	if node, isInstance := g.instanceNodes[x.Object]; isInstance {
@@ -344,16 +346,16 @@ func (g *grouping) lostStandbys(role *ServiceRow) (found []int) {
 }
 
 // begin returns an incident that has only its cause.
-func (g *grouping) begin(cause api.Problem) Incident {
+func (g *grouping) begin(cause finding.Finding) Incident {
 	fault := g.faultOf(cause)
 	if fault != nil {
 		cause = fault.problem(cause.Object, cause.Since)
 	}
-	return Incident{Cause: cause, Fault: fault, Effects: []api.Problem{}}
+	return Incident{Cause: cause, Fault: fault, Effects: []finding.Finding{}}
 }
 
 // effect returns a problem as its incident lists it.
-func (g *grouping) effect(x api.Problem) api.Problem {
+func (g *grouping) effect(x finding.Finding) finding.Finding {
 	x.Remedy = ""
 	switch fault := g.faultOf(x); {
 	case fault != nil && x.Kind == KindNodeUnfenced:
@@ -416,7 +418,7 @@ func (f Facts) fenceFault(node string) *FenceFault {
 }
 
 // problem returns the fault as the cause of an incident. node is one for which the device has failed.
-func (f FenceFault) problem(node string, since time.Time) api.Problem {
+func (f FenceFault) problem(node string, since time.Time) finding.Finding {
 	what, remedy := " has failed", "fix the device or its settings"
 	switch f.Reason {
 	case FaultRefused:
@@ -432,6 +434,6 @@ func (f FenceFault) problem(node string, since time.Time) api.Problem {
 	case FaultExpired:
 		what, remedy = " has a certificate that has expired", api.ExpiredRemedy(f.Device)
 	}
-	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: node, Since: since,
+	return finding.Finding{Level: finding.Bad, Kind: KindFencingBroken, Object: node, Since: since,
 		Text: "fence device " + f.Device + what, Remedy: remedy}
 }

@@ -8,16 +8,17 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // problemsOf reads "KIND:OBJECT ...". A "-" in front makes one busy. All have the same text, so that cannot matter.
-func problemsOf(words string) (all []api.Problem) {
+func problemsOf(words string) (all []finding.Finding) {
 	for word := range strings.FieldsSeq(words) {
 		word, busy := strings.CutPrefix(word, "-")
 		kind, object, _ := strings.Cut(word, ":")
-		x := api.Problem{Level: api.LevelBad, Kind: api.ProblemKind(kind), Object: object, Text: "RAW", Remedy: "DO"}
+		x := finding.Finding{Level: finding.Bad, Kind: finding.Kind(kind), Object: object, Text: "RAW", Remedy: "DO"}
 		if busy {
-			x.Level = api.LevelBusy
+			x.Level = finding.Warning
 		}
 		all = append(all, x)
 	}
@@ -38,7 +39,7 @@ func TestIncidents(t *testing.T) {
 	// incident has the cause, which is a fence device or a problem, and how many problems belong to it.
 	type incident struct {
 		Device   string
-		Kind     api.ProblemKind
+		Kind     finding.Kind
 		Object   string
 		Problems int
 	}

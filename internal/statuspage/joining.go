@@ -6,20 +6,20 @@ package statuspage
 import (
 	"slices"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // KindUnfencing is a node that cannot join the fence domain, because its unfence devices fail.
-const KindUnfencing api.ProblemKind = "node-unfencing"
+const KindUnfencing finding.Kind = "node-unfencing"
 
 // KindIncompatible is a node that cannot join the fence domain, because its release is too far from the others'.
-const KindIncompatible api.ProblemKind = "release-incompatible"
+const KindIncompatible finding.Kind = "release-incompatible"
 
 // Incompatible returns a problem of KindIncompatible for each of the nodes.
-func Incompatible(nodes []string) (all []api.Problem) {
+func Incompatible(nodes []string) (all []finding.Finding) {
 	for _, node := range nodes {
-		all = append(all, api.Problem{Level: api.LevelBad, Kind: KindIncompatible, Object: node,
+		all = append(all, finding.Finding{Level: finding.Bad, Kind: KindIncompatible, Object: node,
 			Text: node + " runs a haobox release that is incompatible with the cluster's, " +
 				"so it is not fenced if it fails, and its services do not fail over",
 			Remedy: cluster.UpdateAdvice})
@@ -28,25 +28,25 @@ func Incompatible(nodes []string) (all []api.Problem) {
 }
 
 // Unfencing returns the problem of a node whose unfencing waits for something. It returns none if fault is "".
-func Unfencing(node, fault string) []api.Problem {
+func Unfencing(node, fault string) []finding.Finding {
 	if fault == "" {
 		return nil
 	}
-	return []api.Problem{{Level: api.LevelBad, Kind: KindUnfencing, Object: node,
+	return []finding.Finding{{Level: finding.Bad, Kind: KindUnfencing, Object: node,
 		Text:   node + " gets no services until it is unfenced, and keeps trying: " + fault,
 		Remedy: "make the disks of its <unfence> devices available on " + node + "; it then joins by itself"}}
 }
 
 // KindWrongMachine is the problem of a node whose fence devices control another machine.
-const KindWrongMachine api.ProblemKind = "wrong-machine"
+const KindWrongMachine finding.Kind = "wrong-machine"
 
 // WrongMachine returns the problem of a node whose fence devices control another machine. It returns none if fault is
 // "".
-func WrongMachine(node, fault, remedy string) []api.Problem {
+func WrongMachine(node, fault, remedy string) []finding.Finding {
 	if fault == "" {
 		return nil
 	}
-	return []api.Problem{{Level: api.LevelBad, Kind: KindWrongMachine, Object: node,
+	return []finding.Finding{{Level: finding.Bad, Kind: KindWrongMachine, Object: node,
 		Text:   node + " will not join the cluster or fence other nodes: " + fault,
 		Remedy: "on " + node + ": " + remedy}}
 }
@@ -54,22 +54,22 @@ func WrongMachine(node, fault, remedy string) []api.Problem {
 // explainJoining handles the nodes that one of the problems above keeps from joining. It removes their problems
 // "fenced is down" and "rgmanager is down", which are only effects, and whose remedies would not help.
 func (p *Page) explainJoining() {
-	keepsOut := func(x api.Problem) bool {
+	keepsOut := func(x finding.Finding) bool {
 		return x.Kind == KindUnfencing || x.Kind == KindIncompatible || x.Kind == KindWrongMachine
 	}
 	keptOut := map[string]bool{}
 	for _, x := range p.Problems {
 		keptOut[x.Object] = keptOut[x.Object] || keepsOut(x)
 	}
-	p.Problems = slices.DeleteFunc(p.Problems, func(x api.Problem) bool {
+	p.Problems = slices.DeleteFunc(p.Problems, func(x finding.Finding) bool {
 		daemonIsDown := x.Kind == KindFencedDown || x.Kind == KindRGManagerDown
 		return daemonIsDown && keptOut[x.Object]
 	})
-	// A problem that has come in a node's report may have been lowered to LevelBusy, because it is still new. These
+	// A problem that has come in a node's report may have been lowered to Warning, because it is still new. These
 	// problems need a person from the start.
 	for i, x := range p.Problems {
 		if keepsOut(x) {
-			p.Problems[i].Level = api.LevelBad
+			p.Problems[i].Level = finding.Bad
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/alert"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // TestKinds_AreExplained compares the constants of this package with the tables in docs/reference/problems.md.
@@ -34,14 +35,14 @@ func TestKinds_AreExplained(t *testing.T) {
 		}
 		return slices.Sorted(slices.Values(kinds))
 	}
-	kinds := find("*.go", `\w +api\.ProblemKind += "([a-z0-9-]+)"`)
+	kinds := find("*.go", `\w +finding\.Kind += "([a-z0-9-]+)"`)
 	const page = "../../docs/reference/problems.md"
 	if diff := cmp.Diff(kinds, find(page, "(?m)^\\| `([a-z][a-z0-9-]+)`[¹²]? \\|")); diff != "" ||
 		len(kinds) == 0 {
 		t.Errorf("kinds without a row (-), and rows without a kind (+):\n%s", diff)
 	}
 	for _, kind := range find(page, "(?m)^\\| `([a-z0-9-]+)`¹ \\|") {
-		if !HasOwnAlert(api.ProblemKind(kind)) {
+		if !HasOwnAlert(finding.Kind(kind)) {
 			t.Errorf("%s is said to have an event of its own", kind)
 		}
 	}
@@ -73,9 +74,9 @@ func TestLosses(t *testing.T) {
 			f.Reports = []api.NodeReport{{ID: 1, Node: "CNODE1"}, {ID: 2, Node: "CNODE2", Unreachable: devices[:1]}}
 		}
 	}
-	away := func(l api.Level) func(*Facts) {
+	away := func(l finding.Level) func(*Facts) {
 		return func(f *Facts) {
-			f.Reports = reportsWith(api.Problem{Level: l, Kind: KindSSIMemberAway, Object: "z"})
+			f.Reports = reportsWith(finding.Finding{Level: l, Kind: KindSSIMemberAway, Object: "z"})
 		}
 	}
 	for _, tc := range []struct {
@@ -134,8 +135,8 @@ func TestLosses(t *testing.T) {
 		{"a device that is out of reach", unreachable("z"), 1,
 			"Cannot lose CNODE1: CNODE2 cannot connect to fence device z."},
 		{"a second method", unreachable("z", "hmc"), 2, both},
-		{"an SSI member is shut down", away(api.LevelBusy), 2, both},
-		{"an SSI member has crashed", away(api.LevelBad), 0, "fence device z may fail"},
+		{"an SSI member is shut down", away(finding.Warning), 2, both},
+		{"an SSI member has crashed", away(finding.Bad), 0, "fence device z may fail"},
 		{"a service is tied", func(f *Facts) { strands(f, "X") }, 1, "Cannot lose CNODE1: X."},
 		{"no forecast has come", func(f *Facts) {
 			f.Status.Layout, f.Schedule = &whatif.Layout{Nodes: f.Cluster().Nodes}, Recorded(nil)
@@ -153,11 +154,11 @@ func TestLosses(t *testing.T) {
 // A quorum disk without votes is a fault, unless this node is just adding it.
 func TestDisk_BeingAdded(t *testing.T) {
 	t.Parallel()
-	for node, want := range map[string]api.Level{"CNODE1": api.LevelBusy, "CNODE2": api.LevelBad} {
+	for node, want := range map[string]finding.Level{"CNODE1": finding.Warning, "CNODE2": finding.Bad} {
 		f := well()
 		f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "disk", QDisk: true})
 		f.Reports = []api.NodeReport{
-			{Problems: []api.Problem{{Level: api.LevelBusy, Kind: KindConfigActivating, Object: node}}},
+			{Problems: []finding.Finding{{Level: finding.Warning, Kind: KindConfigActivating, Object: node}}},
 		}
 		if p := Judge(f); p.Level != want {
 			t.Errorf("while %s activates a file:\n%s", node, p.Text(View{Now: now}))
@@ -172,46 +173,46 @@ func TestWaits(t *testing.T) {
 		why    api.Obstacle
 		on     string
 		change func(*Facts)
-		level  api.Level
-		kind   api.ProblemKind
+		level  finding.Level
+		kind   finding.Kind
 		remedy string
 	}{
 		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Nodes[1].State = api.NodeVictim },
-			api.LevelBad, KindWaitFencing, "haobox why CNODE2"},
+			finding.Bad, KindWaitFencing, "haobox why CNODE2"},
 		{api.WaitForOwner, "CNODE2", func(f *Facts) {
 			f.Nodes[1].State, f.History = api.NodeVictim, []api.FenceOp{{Node: 2}}
 			f.Signs.Searched = f.Awaited()
-		}, api.LevelBad, KindWaitFencing, "haobox fence confirm CNODE2"},
-		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, api.LevelBad, KindWaitNode,
+		}, finding.Bad, KindWaitFencing, "haobox fence confirm CNODE2"},
+		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].Online = false }, finding.Bad, KindWaitNode,
 			"node start CNODE2"},
 		{api.WaitForOwner, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false },
-			api.LevelBad, KindWaitNode,
+			finding.Bad, KindWaitNode,
 			"haobox node fence CNODE2"},
-		{api.WaitForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, api.LevelBad, KindWaitNode,
+		{api.WaitForNode, "CNODE2", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, finding.Bad, KindWaitNode,
 			"haobox node idle CNODE2"},
-		{api.WaitForLease, "CNODE2", nil, api.LevelBusy, KindWaitSuccessor, ""},
-		{api.WaitForUnlock, "", nil, api.LevelBad, KindWaitPerson, "haobox cluster start"},
-		{api.WaitForMaintenanceEnd, "", nil, api.LevelBad, KindWaitPerson, "haobox cluster maintenance off"},
-		{api.WaitForThaw, "", nil, api.LevelBad, KindServiceDown, "haobox service thaw web"},
-		{api.WaitForDependency, "service:db", nil, api.LevelBusy, KindWaitDependency, "haobox why db"},
+		{api.WaitForLease, "CNODE2", nil, finding.Warning, KindWaitSuccessor, ""},
+		{api.WaitForUnlock, "", nil, finding.Bad, KindWaitPerson, "haobox cluster start"},
+		{api.WaitForMaintenanceEnd, "", nil, finding.Bad, KindWaitPerson, "haobox cluster maintenance off"},
+		{api.WaitForThaw, "", nil, finding.Bad, KindServiceDown, "haobox service thaw web"},
+		{api.WaitForDependency, "service:db", nil, finding.Warning, KindWaitDependency, "haobox why db"},
 		{api.WaitForDependency, "service:db", func(f *Facts) { f.Status.Services[1].State = api.ServiceDisabled },
-			api.LevelBad, KindWaitDependency, "haobox service start db"},
-		{api.WaitForStandby, "CNODE2", refused, api.LevelBad, KindWaitPlace, "do this"},
-		{api.WaitForConfig, "CNODE2", refused, api.LevelBad, KindWaitPlace, "do this"},
-		{api.WaitForConfig, "", nil, api.LevelBusy, KindChanging, ""},
-		{api.WaitForCondition, "!site", refused, api.LevelBad, KindWaitPlace, "do this"},
-		{api.WaitForCondition, "!service:db", refused, api.LevelBusy, KindWaitPlace, "do this"},
-		{"of a new rule", "", refused, api.LevelBad, KindWaitPlace, "do this"},
-		{api.WaitForRetry, "", refused, api.LevelBad, KindWaitRetry, "do this"},
-		{api.WaitForRetry, "", nil, api.LevelBad, KindWaitRetry, "haobox service start web"},
+			finding.Bad, KindWaitDependency, "haobox service start db"},
+		{api.WaitForStandby, "CNODE2", refused, finding.Bad, KindWaitPlace, "do this"},
+		{api.WaitForConfig, "CNODE2", refused, finding.Bad, KindWaitPlace, "do this"},
+		{api.WaitForConfig, "", nil, finding.Warning, KindChanging, ""},
+		{api.WaitForCondition, "!site", refused, finding.Bad, KindWaitPlace, "do this"},
+		{api.WaitForCondition, "!service:db", refused, finding.Warning, KindWaitPlace, "do this"},
+		{"of a new rule", "", refused, finding.Bad, KindWaitPlace, "do this"},
+		{api.WaitForRetry, "", refused, finding.Bad, KindWaitRetry, "do this"},
+		{api.WaitForRetry, "", nil, finding.Bad, KindWaitRetry, "haobox service start web"},
 		{api.WaitForRetry, "", func(f *Facts) {
 			f.Status.Services[0].Replication = &api.Replication{Synchronous: true}
-		}, api.LevelBad, KindWaitRetry, `"haobox service promote web NODE"`},
-		{api.WaitForCheck, "CNODE1", nil, api.LevelBad, KindUnchecked, "CNODE1 is out of"},
-		{api.WaitForAgent, "CNODE1", nil, api.LevelBusy, KindChanging, ""},
-		{api.WaitForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, api.LevelBusy, KindServiceSlow,
+		}, finding.Bad, KindWaitRetry, `"haobox service promote web NODE"`},
+		{api.WaitForCheck, "CNODE1", nil, finding.Bad, KindUnchecked, "CNODE1 is out of"},
+		{api.WaitForAgent, "CNODE1", nil, finding.Warning, KindChanging, ""},
+		{api.WaitForAgent, "CNODE1", func(f *Facts) { f.Now = now.Add(slowAfter) }, finding.Warning, KindServiceSlow,
 			"rgmanager.log on CNODE1"},
-		{api.WaitForResource, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, api.LevelBad,
+		{api.WaitForResource, "service:db", func(f *Facts) { f.Now = now.Add(stuckAfter) }, finding.Bad,
 			KindServiceSlow,
 			"haobox service thaw db"},
 	} {
@@ -222,7 +223,7 @@ func TestWaits(t *testing.T) {
 			tc.change(&f)
 		}
 		p := Judge(f)
-		i := slices.IndexFunc(p.Problems, func(x api.Problem) bool { return x.Text == "web: waiting" })
+		i := slices.IndexFunc(p.Problems, func(x finding.Finding) bool { return x.Text == "web: waiting" })
 		row := p.Services[slices.IndexFunc(p.Services, func(g ServiceRow) bool { return g.Name == "web" })]
 		if i < 0 || p.Problems[i].Level != tc.level || p.Problems[i].Kind != tc.kind || row.Level != tc.level ||
 			!strings.Contains(row.Why(), tc.remedy) {
@@ -263,7 +264,7 @@ func TestMemory(t *testing.T) {
 	type sent struct {
 		page    int
 		kind    config.EventKind
-		problem api.ProblemKind
+		problem finding.Kind
 		object  string
 	}
 	began := func(page int) sent { return sent{page, config.ProblemBegan, KindServicePartial, "web"} }
@@ -302,7 +303,7 @@ func TestMemory(t *testing.T) {
 			for _, e := range events {
 				if alert.Due(e) {
 					n := alert.Describe(e)
-					got = append(got, sent{i, n.Kind, api.ProblemKind(n.Problem), n.Object})
+					got = append(got, sent{i, n.Kind, finding.Kind(n.Problem), n.Object})
 				}
 			}
 			m = next
@@ -318,6 +319,6 @@ func TestMemory(t *testing.T) {
 }
 
 // reportsWith returns the reports of the two nodes of well, with one problem.
-func reportsWith(x api.Problem) []api.NodeReport {
-	return []api.NodeReport{{ID: 1, Problems: []api.Problem{x}}, {ID: 2}}
+func reportsWith(x finding.Finding) []api.NodeReport {
+	return []api.NodeReport{{ID: 1, Problems: []finding.Finding{x}}, {ID: 2}}
 }

@@ -7,12 +7,13 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
 // linkFault is one kind of fault of a link.
 type linkFault struct {
-	kind api.ProblemKind
+	kind finding.Kind
 	// size returns the measure of the fault, such as the loss in percent, or 0 if the link does not have it.
 	size func(api.LinkFault) int
 	// text takes the number of the link, where the fault is, and its largest size.
@@ -46,7 +47,7 @@ var linkFaults = []linkFault{{
 }}
 
 // linkProblems returns one problem for each fault of each link.
-func linkProblems(all []api.NodeReport) (out []api.Problem) {
+func linkProblems(all []api.NodeReport) (out []finding.Finding) {
 	for _, f := range linkFaults {
 		out = append(out, f.problems(all)...)
 	}
@@ -54,7 +55,7 @@ func linkProblems(all []api.NodeReport) (out []api.Problem) {
 }
 
 // problems returns one problem for each link that has this fault, however many nodes report it.
-func (f linkFault) problems(all []api.NodeReport) (out []api.Problem) {
+func (f linkFault) problems(all []api.NodeReport) (out []finding.Finding) {
 	// By the number of the link: the pairs of nodes between which it has the fault, the oldest age, the largest size.
 	pairs, ages, sizes := map[int][][2]string{}, map[int]api.Age{}, map[int]int{}
 	for _, r := range all {
@@ -75,7 +76,7 @@ func (f linkFault) problems(all []api.NodeReport) (out []api.Problem) {
 		}
 	}
 	for _, link := range slices.Sorted(maps.Keys(pairs)) {
-		out = append(out, api.Problem{
+		out = append(out, finding.Finding{
 			Level: ages[link].Level(), Kind: f.kind, Object: fmt.Sprint("link ", link), Since: ages[link].Since,
 			Text: f.text(link, locate(pairs[link]), sizes[link]), Remedy: f.remedy,
 		})

@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
@@ -50,7 +51,7 @@ func (p *Page) judgeLosses(f Facts) {
 	cannotLose, losses := map[string]string{}, map[string]whatif.Answer{}
 	caution := c.StandbyCaution()
 	if caution != "" && p.Quorate {
-		p.addProblem(api.LevelBusy, KindStandbyQuorum, "", caution, "")
+		p.addProblem(finding.Warning, KindStandbyQuorum, "", caution, "")
 	}
 	for _, e := range PromisedEvents(c) {
 		// Each event has at least one node, and all its nodes come from f.Status. A NodeLoss has exactly one.

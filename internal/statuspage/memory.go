@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // AlertDelay is how long a problem must need a person before an alert says so, and how long it must be over before
@@ -21,8 +22,8 @@ const AlertDelay = 15 * time.Second
 
 // Remembered is what rgmanager keeps of a problem. Kind and Object identify it.
 type Remembered struct {
-	Kind   api.ProblemKind `json:"kind"`
-	Object string          `json:"object,omitempty"`
+	Kind   finding.Kind `json:"kind"`
+	Object string       `json:"object,omitempty"`
 	// Since is when this node first saw the problem. It is zero once the problem is over.
 	Since time.Time `json:"since,omitzero"`
 	// AlertedText is the problem's text at the time of the alert that it began. It is "" before that alert, and after
@@ -34,7 +35,7 @@ type Remembered struct {
 
 // identity is what makes a problem the same on two pages.
 type identity struct {
-	kind   api.ProblemKind
+	kind   finding.Kind
 	object string
 }
 
@@ -42,7 +43,7 @@ type identity struct {
 type Memory []Remembered
 
 // since returns when a problem was first seen, or the zero time.
-func (m Memory) since(x api.Problem) time.Time {
+func (m Memory) since(x finding.Finding) time.Time {
 	if i := slices.IndexFunc(m, func(r Remembered) bool { return r.Kind == x.Kind && r.Object == x.Object }); i >= 0 {
 		return m[i].Since
 	}
@@ -50,7 +51,7 @@ func (m Memory) since(x api.Problem) time.Time {
 }
 
 // date gives the problems that do not know their beginning the time at which they were first seen.
-func (m Memory) date(all []api.Problem) {
+func (m Memory) date(all []finding.Finding) {
 	since := make(map[identity]time.Time, len(m))
 	for _, r := range m {
 		since[identity{r.Kind, r.Object}] = r.Since
@@ -68,7 +69,7 @@ func (m Memory) date(all []api.Problem) {
 // Every node does this, but normally only the one with Status.SendsAlerts sends the alerts. If that node fails, the
 // next one knows which alerts were sent. It can report the end of a problem without repeating its beginning.
 func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
-	present := map[identity]api.Problem{}
+	present := map[identity]finding.Finding{}
 	known := map[identity]bool{}
 	next = slices.Clone(m)
 	for _, r := range m {
@@ -126,21 +127,21 @@ func (m Memory) Step(f Facts, p *Page) (next Memory, events []api.Event) {
 }
 
 // deservesAlert reports whether x, the present form of the remembered problem, is a reason for an open alert.
-func (r *Remembered) deservesAlert(x api.Problem) bool {
+func (r *Remembered) deservesAlert(x finding.Finding) bool {
 	// A problem that becomes less urgent, as on a node that is put on standby, has not ended.
-	stillBusy := x.Level == api.LevelBusy && r.AlertedText != ""
-	urgent := x.Level == api.LevelBad || stillBusy
+	stillBusy := x.Level == finding.Warning && r.AlertedText != ""
+	urgent := x.Level == finding.Bad || stillBusy
 	return urgent && !HasOwnAlert(x.Kind)
 }
 
 // flip notes that x has begun, or that the remembered problem has ended, and returns the event for that.
-func (r *Remembered) flip(began bool, x api.Problem) api.Event {
+func (r *Remembered) flip(began bool, x finding.Finding) api.Event {
 	r.OutdatedSince = time.Time{}
 	if began {
 		r.AlertedText = x.Text
 		return api.Event{Kind: api.EventProblemBegan, Problem: &x}
 	}
-	ended := api.Problem{Kind: r.Kind, Object: r.Object, Text: r.AlertedText}
+	ended := finding.Finding{Kind: r.Kind, Object: r.Object, Text: r.AlertedText}
 	r.AlertedText = ""
 	return api.Event{Kind: api.EventProblemEnded, Problem: &ended}
 }
@@ -158,8 +159,8 @@ func (p *Page) keepStale(f Facts) {
 		open := r.AlertedText != "" && !r.Since.IsZero()
 		missing := open && !listed[identity{r.Kind, r.Object}]
 		if missing && hidden(r) {
-			p.add(api.Problem{
-				Level: api.LevelBad, Kind: r.Kind, Object: r.Object, Stale: true,
+			p.add(finding.Finding{
+				Level: finding.Bad, Kind: r.Kind, Object: r.Object, Stale: true,
 				Text: "not known to have ended: " + r.AlertedText,
 			})
 		}
@@ -177,7 +178,7 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 		}
 		unfenced[x.Object] = unfenced[x.Object] || x.Kind == KindNodeUnfenced
 		anyOffline = anyOffline || x.Kind == KindNodeOffline
-		anyBad = anyBad || x.Level == api.LevelBad
+		anyBad = anyBad || x.Level == finding.Bad
 		silent[x.Object] = silent[x.Object] || slices.Contains(silencing, x.Kind)
 	}
 	return func(r Remembered) bool {
@@ -188,7 +189,7 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 			return false
 		case r.Kind == KindFencingBroken || r.Kind == KindFencingMissing: // Other nodes see these.
 			return unfenced[r.Object]
-		case slices.Contains([]api.ProblemKind{KindLinkDown, KindLinkLossy, KindLinkMTU}, r.Kind):
+		case slices.Contains([]finding.Kind{KindLinkDown, KindLinkLossy, KindLinkMTU}, r.Kind):
 			// The link may lead to the node that is offline.
 			return anyOffline
 		case r.Kind == KindNoRedundancy && aboutNode:
@@ -208,7 +209,7 @@ func (p *Page) outOfSight(f Facts) func(Remembered) bool {
 }
 
 // silencing are the kinds of problems that keep a node from reporting its other ones.
-var silencing = []api.ProblemKind{KindNodeOffline, KindRGManagerDown, KindFencedDown, KindDaemonHangs, KindNoReport}
+var silencing = []finding.Kind{KindNodeOffline, KindRGManagerDown, KindFencedDown, KindDaemonHangs, KindNoReport}
 
 // unproven returns the names of the services and instances that should serve, and are not known to.
 func (p *Page) unproven(f Facts) map[string]bool {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -32,7 +33,7 @@ func (g *grouping) whyDown(row ServiceRow) (found []int) {
 			found = append(found, g.outage(name)...)
 		}
 	}
-	if !started && row.Level == api.LevelBad { // These problems name no service.
+	if !started && row.Level == finding.Bad { // These problems name no service.
 		found = append(found, g.first(KindNoQuorum, KindWaitPerson)...)
 	}
 	return found
@@ -81,7 +82,7 @@ func (p *Page) addLastErrors(st *api.Status) {
 	}
 	troubled := map[string]bool{}
 	for _, x := range p.Problems {
-		troubled[x.Object] = troubled[x.Object] || x.Level == api.LevelBad
+		troubled[x.Object] = troubled[x.Object] || x.Level == finding.Bad
 	}
 	for _, e := range st.LastErrors {
 		if !troubled[e.Name()] || e.Text == "" {
@@ -97,7 +98,7 @@ func (p *Page) addLastErrors(st *api.Status) {
 // about a node that is gone, or about a lack of quorum.
 func (g *grouping) lastError(x Incident) api.LastError {
 	for _, e := range g.LastErrors {
-		if e.Name() == x.Cause.Object && x.Level == api.LevelBad {
+		if e.Name() == x.Cause.Object && x.Level == finding.Bad {
 			return e
 		}
 	}

@@ -2,7 +2,7 @@
 // From the answers of one node's daemons it builds the page that "haobox status", clustat, luci, the metrics and the
 // alerts show. A missing answer is unknown and never counts as healthy.
 //
-// Each Problem has a level. LevelBusy passes by itself or is intended, and LevelBad needs a person. The "engine"
+// Each problem has a level. Warning passes by itself or is intended, and Bad needs a person. The "engine"
 // provides membership and quorum, and is normally corosync. A "victim" is a node that has to be fenced. A "proof" is
 // the result of a test of a node's fence devices. A "rival" would start a resource outside the cluster's control, as
 // an enabled systemd unit does. A "drill" tests a failover on purpose. A "promise" says whether the cluster would
@@ -22,8 +22,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // Facts are what the daemons of this node answered.
@@ -64,7 +64,7 @@ type Facts struct {
 	// Operations are the latest long operation of each kind. Only root gets them.
 	Operations []api.Operation
 	// Rivals is what the nodes found that starts resources outside the cluster.
-	Rivals []api.Finding
+	Rivals []finding.Finding
 	// RivalsFresh says that the nodes were asked for Rivals just now. The rivals in Reports are then outdated.
 	RivalsFresh bool
 	// Reports is what the nodes say about themselves. It is nil if fenced could not be asked.
@@ -78,9 +78,9 @@ type Facts struct {
 
 // Node is a row of the nodes.
 type Node struct {
-	Name  string    `json:"name"`
-	Local bool      `json:"local,omitempty"`
-	Level api.Level `json:"level"`
+	Name  string        `json:"name"`
+	Local bool          `json:"local,omitempty"`
+	Level finding.Level `json:"level"`
 	// State is "online" or "offline".
 	State string `json:"state"`
 	// Fencing is the node's state in the fence domain, or "unknown" if fenced does not say.
@@ -101,12 +101,12 @@ type Node struct {
 
 // ServiceRow is how a page shows an api.Service: judged, and in words.
 type ServiceRow struct {
-	Name  string    `json:"name"`
-	Level api.Level `json:"level"`
-	State string    `json:"state"`
-	Flags []string  `json:"flags,omitempty"`
-	Node  string    `json:"node,omitempty"`
-	Since time.Time `json:"since"`
+	Name  string        `json:"name"`
+	Level finding.Level `json:"level"`
+	State string        `json:"state"`
+	Flags []string      `json:"flags,omitempty"`
+	Node  string        `json:"node,omitempty"`
+	Since time.Time     `json:"since"`
 	// Health says whether it serves.
 	Health Serving `json:"health,omitzero"`
 	// NeverRanOn is copied from api.Service, but only while the service is started.
@@ -129,13 +129,13 @@ type ServiceRow struct {
 
 // Page is the judgement of a cluster, as "haobox status" shows it. Its Level is that of its worst problem.
 type Page struct {
-	Cluster string    `json:"cluster"`
-	Level   api.Level `json:"level"`
-	Quorate bool      `json:"quorate"`
+	Cluster string        `json:"cluster"`
+	Level   finding.Level `json:"level"`
+	Quorate bool          `json:"quorate"`
 	// Complete is true if rgmanager said which nodes and services there are. One that has just started does not know
 	// yet.
-	Complete bool          `json:"complete"`
-	Problems []api.Problem `json:"problems"`
+	Complete bool              `json:"complete"`
+	Problems []finding.Finding `json:"problems"`
 	// CanLose are the members whose sudden loss the cluster survives now, one at a time.
 	CanLose []string `json:"can_lose"`
 	// RaceWay says what would decide a split of a pair: "flags" for z/VM's flag guests, or else turns.
@@ -183,7 +183,7 @@ func Judge(f Facts) *Page {
 	p.judgeDrills(f)
 	p.judgeOperations(f.Operations)
 	if !p.Complete && p.OK() {
-		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(),
+		p.addProblem(finding.Bad, KindRGManagerDown, f.localName(),
 			"the state of the services is unknown: rgmanager has not joined yet", joinHint("this node"))
 	}
 	return p.finish(f)
@@ -198,45 +198,45 @@ func Sketch(st *api.Status) *Page {
 
 // begin makes a page with the quorum and the nodes.
 func (f Facts) begin() *Page {
-	p := &Page{Problems: []api.Problem{}, CanLose: []string{}, Nodes: []Node{}, Services: []ServiceRow{}}
+	p := &Page{Problems: []finding.Finding{}, CanLose: []string{}, Nodes: []Node{}, Services: []ServiceRow{}}
 	st := f.Status
 	if f.SpareConfig != "" {
-		p.addProblem(api.LevelBad, KindConfigNotInForce, f.localName(),
+		p.addProblem(finding.Bad, KindConfigNotInForce, f.localName(),
 			config.Path+" is missing, so the cluster cannot start on this node",
 			`run "cp `+f.SpareConfig+" "+config.Path+` && haobox node start"`)
 	}
 	if f.NoCluster {
 		p.NoCluster = true
-		p.addProblem(api.LevelBad, KindEngineDown, "", "it has no cluster.conf",
+		p.addProblem(finding.Bad, KindEngineDown, "", "it has no cluster.conf",
 			`"haobox init" creates a cluster, "haobox join" joins one, and "haobox cluster restore" restores a backup`)
 		return p
 	}
 	if f.StaysOut != nil {
-		p.addProblem(api.LevelBad, KindStaysOut, "", f.StaysOut.Problem(), f.StaysOut.Remedy)
+		p.addProblem(finding.Bad, KindStaysOut, "", f.StaysOut.Problem(), f.StaysOut.Remedy)
 		if f.StaysOut.WrongMachine {
-			p.addProblem(api.LevelBad, KindWrongMachine, "", "fencing this node would switch off a different machine",
+			p.addProblem(finding.Bad, KindWrongMachine, "", "fencing this node would switch off a different machine",
 				"")
 		}
 		return p
 	}
 	if st == nil {
-		p.addProblem(api.LevelBad, KindEngineDown, "", fmt.Sprint(f.Engine), `run "haobox doctor" for details`)
+		p.addProblem(finding.Bad, KindEngineDown, "", fmt.Sprint(f.Engine), `run "haobox doctor" for details`)
 		return p
 	}
 	p.Cluster, p.Quorate = st.Cluster, st.Quorate
 	p.Complete = !f.starting()
 	if !st.Quorate {
-		p.addProblem(api.LevelBad, KindNoQuorum, "",
+		p.addProblem(finding.Bad, KindNoQuorum, "",
 			"this part of the cluster has no quorum: it cannot start services or fence nodes",
 			f.quorumRemedy())
 	}
 	if f.RGManager != nil {
 		why, remedy := f.noAnswer("rgmanager", f.RGManager)
-		p.addProblem(api.LevelBad, KindRGManagerDown, f.localName(), "the state of the services is unknown: "+why,
+		p.addProblem(finding.Bad, KindRGManagerDown, f.localName(), "the state of the services is unknown: "+why,
 			remedy)
 	}
 	if st.Locked {
-		p.addProblem(api.LevelBusy, KindLocked, "", "services are locked, so none can start",
+		p.addProblem(finding.Warning, KindLocked, "", "services are locked, so none can start",
 			`unlock them with "haobox cluster start"`)
 	}
 	p.judgeNodes(f)
@@ -253,17 +253,17 @@ func (p *Page) finish(f Facts) *Page {
 		p.addRemarks(f.Status)
 	}
 	f.Memory.date(p.Problems)
-	slices.SortStableFunc(p.Problems, func(a, b api.Problem) int { return cmp.Compare(b.Level, a.Level) })
+	slices.SortStableFunc(p.Problems, func(a, b finding.Finding) int { return cmp.Compare(b.Level, a.Level) })
 	for _, x := range p.Problems {
 		p.Level = max(p.Level, x.Level)
 	}
 	return p
 }
 
-func (p *Page) add(x api.Problem) { p.Problems = append(p.Problems, x) }
+func (p *Page) add(x finding.Finding) { p.Problems = append(p.Problems, x) }
 
-func (p *Page) addProblem(level api.Level, kind api.ProblemKind, object, text, remedy string) {
-	p.add(api.Problem{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
+func (p *Page) addProblem(level finding.Level, kind finding.Kind, object, text, remedy string) {
+	p.add(finding.Finding{Level: level, Kind: kind, Object: object, Text: text, Remedy: remedy})
 }
 
 // startCluster returns the remedy for a node that is not a member.
@@ -298,11 +298,11 @@ func (p *Page) judgeFencing(f Facts) {
 		return // The whole node is stopped, which is one problem.
 	case f.Fenced != nil:
 		why, remedy := f.noAnswer("fenced", f.Fenced)
-		p.addProblem(api.LevelBad, KindFencedDown, self, "this node cannot fence others: "+why, remedy)
+		p.addProblem(finding.Bad, KindFencedDown, self, "this node cannot fence others: "+why, remedy)
 	case in.Stale:
-		p.addProblem(api.LevelBad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
+		p.addProblem(finding.Bad, KindFencedDown, self, "this node was cut off from the cluster", "restart the node")
 	case !in.Joined && p.Quorate: // a join waits for quorum
-		p.addProblem(api.LevelBad, KindFencedDown, self, "this node is not in the fence domain",
+		p.addProblem(finding.Bad, KindFencedDown, self, "this node is not in the fence domain",
 			`join it with "haobox node start"`)
 	}
 	inMaintenance := f.Fenced == nil && !f.Domain.MaintenanceUntil.IsZero()
@@ -320,28 +320,28 @@ func (p *Page) judgeFencing(f Facts) {
 		// waits. f.starting is true until rgmanager answers and has a configuration.
 		switch last, tried := f.lastAttempt(n); {
 		case !p.Quorate:
-			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
+			p.addProblem(finding.Warning, KindNodeUnfenced, n.Name,
 				n.Name+" is not known to be off, and fencing is waiting for quorum", "")
 		case inMaintenance:
-			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
+			p.addProblem(finding.Bad, KindNodeUnfenced, n.Name,
 				n.Name+" will not be fenced while the cluster is in maintenance mode",
 				`end it with "haobox cluster maintenance off"`)
 		case n.Moving && !tried:
-			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name,
+			p.addProblem(finding.Warning, KindNodeUnfenced, n.Name,
 				n.Name+" is moving to another host, and fencing waits up to a minute for its arrival", "")
 		case tried && last.Code == api.CodeNoMethod, !f.starting() && f.lacksFenceMethod(n.Name):
-			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name,
+			p.addProblem(finding.Bad, KindNodeUnfenced, n.Name,
 				n.Name+" is missing and has no fencing, so its services cannot start elsewhere", f.confirmOff(n.Name))
 		case tried && !last.OK:
 			why, _ := api.Diagnose("", last.Detail) // The problems of the device have the remedy.
 			text := fmt.Sprintf("%s could not be fenced: %s (attempts: %d)",
 				n.Name, cmp.Or(why, last.Code.String()), max(last.Attempts, 1))
-			p.addProblem(api.LevelBad, KindNodeUnfenced, n.Name, text, f.confirmOff(n.Name))
+			p.addProblem(finding.Bad, KindNodeUnfenced, n.Name, text, f.confirmOff(n.Name))
 		case f.starting():
-			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is not known to be off",
+			p.addProblem(finding.Warning, KindNodeUnfenced, n.Name, n.Name+" is not known to be off",
 				"if it does not come back, "+startCluster(n.Name)+"; "+f.startAlone())
 		default:
-			p.addProblem(api.LevelBusy, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
+			p.addProblem(finding.Warning, KindNodeUnfenced, n.Name, n.Name+" is being fenced", "")
 		}
 	}
 }
@@ -350,11 +350,11 @@ func (p *Page) judgeFencing(f Facts) {
 // cluster manager, is maintenance mode with the special end time api.AdoptionEnd.
 func (p *Page) addMaintenance(until time.Time, effect, by string) {
 	if until.Unix() == api.AdoptionEnd {
-		p.addProblem(api.LevelBad, KindMaintenance, "", "an adoption is in progress: "+effect,
+		p.addProblem(finding.Bad, KindMaintenance, "", "an adoption is in progress: "+effect,
 			`finish it with "haobox cluster maintenance off", or cancel it with "haobox config import --undo"`)
 		return
 	}
-	p.addProblem(api.LevelBad, KindMaintenance, "",
+	p.addProblem(finding.Bad, KindMaintenance, "",
 		fmt.Sprintf("in maintenance mode until %s: %s (requested by %s)", formatTime(until), effect, by),
 		`end it with "haobox cluster maintenance off"`)
 }
@@ -371,14 +371,14 @@ func (f Facts) lastAttempt(n api.FenceNode) (last api.FenceOp, tried bool) {
 }
 
 // judgeRivals adds a problem for each finding, unless the problem of a node that is not ready has the same text.
-func (p *Page) judgeRivals(all []api.Finding) {
+func (p *Page) judgeRivals(all []finding.Finding) {
 	for _, x := range all {
-		level := api.LevelBad
-		if x.Verdict == severity.Unknown {
-			level = api.LevelBusy // The node gave no result. If it really hangs, it is soon reported as offline.
+		level := finding.Bad
+		if x.Level == finding.Unknown {
+			level = finding.Warning // The node gave no result. If it really hangs, it is soon reported as offline.
 		}
 		if !p.namesAlready(x.Text) {
-			p.addProblem(level, KindRival, x.Node, x.Text, x.Fix)
+			p.addProblem(level, KindRival, x.Object, x.Text, x.Remedy)
 		}
 	}
 }
@@ -431,7 +431,7 @@ func (p *Page) judgeQuorumDisk(f Facts, disk api.Node) {
 	if disk.Votes <= 0 && f.activating() {
 		return // A disk that is being added gets its votes in the last step.
 	}
-	p.addProblem(api.LevelBad, KindDiskNotVoting, f.localName(),
+	p.addProblem(finding.Bad, KindDiskNotVoting, f.localName(),
 		"the quorum device "+disk.Name+" is not voting on "+f.localName(),
 		`run "haobox quorum disk show `+disk.Name+`" for details`)
 }
@@ -452,8 +452,8 @@ func (f Facts) stillOn(n api.Node) string {
 }
 
 // judgeNode adds the problems of a node, and returns the level of its row.
-func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
-	report := func(level api.Level, kind api.ProblemKind, text, remedy string) {
+func (p *Page) judgeNode(f Facts, n api.Node) (worst finding.Level) {
+	report := func(level finding.Level, kind finding.Kind, text, remedy string) {
 		worst = max(worst, level)
 		p.addProblem(level, kind, n.Name, text, remedy)
 	}
@@ -461,33 +461,33 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 	beingFenced := p.Quorate && f.fenceState(n.Name) == api.NodeVictim && !f.fencingIsStuck(n.Name)
 	switch {
 	case !n.Online && beingFenced:
-		report(api.LevelBad, KindNodeOffline, n.Name+" is offline", "its services move when it has been fenced")
+		report(finding.Bad, KindNodeOffline, n.Name+" is offline", "its services move when it has been fenced")
 		return worst
 	case !n.Online:
-		report(api.LevelBad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
+		report(finding.Bad, KindNodeOffline, n.Name+" is offline", "once it is up, "+startCluster(n.Name))
 		return worst
 	case slices.ContainsFunc(f.Nodes, func(v api.FenceNode) bool { return v.Name == n.Name && v.ProvenOffAt != 0 }):
-		report(api.LevelBad, KindNodeOffline, n.Name+" is off, but corosync has not noticed yet",
+		report(finding.Bad, KindNodeOffline, n.Name+" is off, but corosync has not noticed yet",
 			"once it is up, "+startCluster(n.Name))
 		return worst
 	case n.Estranged:
-		report(api.LevelBad, KindNodeEstranged, n.Name+" is a member, but is not in cluster.conf",
+		report(finding.Bad, KindNodeEstranged, n.Name+" is a member, but is not in cluster.conf",
 			`run "haobox node stop" there, or add it to cluster.conf`)
 		return worst
 	case !p.Quorate: // its daemons wait for quorum
-		return api.LevelBad
+		return finding.Bad
 	case noRGManager && n.Joining:
-		report(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet",
+		report(finding.Bad, KindRGManagerDown, n.Name+" gets no services: its rgmanager has not joined yet",
 			joinHint(n.Name))
 	case noRGManager:
-		report(api.LevelBad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
+		report(finding.Bad, KindRGManagerDown, n.Name+" gets no services: rgmanager is not running there",
 			startDaemons(n.Name))
 	}
 	// Only a member of the domain knows who else is one. A victim has a problem of its own.
 	state := f.fenceState(n.Name)
 	outsideDomain := state != api.NodeMember && state != api.NodeVictim
 	if outsideDomain && f.fenceState(f.localName()) == api.NodeMember {
-		report(api.LevelBad, KindFencedDown, n.Name+" is not in the fence domain",
+		report(finding.Bad, KindFencedDown, n.Name+" is not in the fence domain",
 			startDaemons(n.Name))
 	}
 	if len(n.Lacks) > 0 {
@@ -495,7 +495,7 @@ func (p *Page) judgeNode(f Facts, n api.Node) (worst api.Level) {
 		report(level, KindNotReady, text, remedy)
 	}
 	if n.Standby {
-		report(api.LevelBusy, KindNodeStandby, n.Name+" is on standby and gets no services"+f.stillOn(n),
+		report(finding.Warning, KindNodeStandby, n.Name+" is on standby and gets no services"+f.stillOn(n),
 			`bring it back with "haobox node standby --off `+n.Name+`"`)
 	}
 	return worst

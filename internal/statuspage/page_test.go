@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/goldentest"
 )
 
@@ -55,62 +56,62 @@ func TestJudge(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
 		change func(f *Facts)
-		level  api.Level
+		level  finding.Level
 	}{
-		{"all is well", func(*Facts) {}, api.LevelGood},
-		{"a node is being fenced", victim, api.LevelBad},
+		{"all is well", func(*Facts) {}, finding.Good},
+		{"a node is being fenced", victim, finding.Bad},
 		{"it has no fence method, and fenced has not tried yet", func(f *Facts) {
 			victim(f)
 			f.Proofs[1] = api.ProofStatus{Name: "CNODE2"}
-		}, api.LevelBad},
+		}, finding.Bad},
 		{"it cannot be fenced", func(f *Facts) {
 			victim(f)
 			f.History = []api.FenceOp{{Node: 2, OK: true, End: now.Add(-time.Hour)},
 				{Node: 2, Agent: "fence_zvmip", Attempts: 4, End: now, Detail: "SMAPI refused the password"}}
-		}, api.LevelBad},
+		}, finding.Bad},
 		{"no quorum, and a release that still says started", func(f *Facts) {
 			f.Status.Nodes[1].Online, f.Nodes[1].State = false, api.NodeVictim
 			f.Status.Quorate, f.Status.Nodes[0].RGManager = false, false
-		}, api.LevelBad},
+		}, finding.Bad},
 		{"a service failed", func(f *Facts) {
 			g := &f.Status.Services[1]
 			g.State, g.Owner, g.LastOwner, g.Reason = api.ServiceFailed, 0, 2, "CNODE2: [fs] /dev/dasdc1 is in use"
-		}, api.LevelBad},
+		}, finding.Bad},
 		{"a service runs nowhere",
 			func(f *Facts) { f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceStopped, 0 },
-			api.LevelBad},
+			finding.Bad},
 		{"disabled and frozen", func(f *Facts) {
 			f.Status.Services[0].State, f.Status.Services[0].Owner = api.ServiceDisabled, 0
 			f.Status.Services[1].Flags = api.FlagFrozen
-		}, api.LevelBusy},
-		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }, api.LevelBad},
-		{"locked", func(f *Facts) { f.Status.Locked = true }, api.LevelBusy},
-		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, api.LevelBusy},
+		}, finding.Warning},
+		{"without a resource", func(f *Facts) { f.Status.Services[0].Flags = api.FlagPartial }, finding.Bad},
+		{"locked", func(f *Facts) { f.Status.Locked = true }, finding.Warning},
+		{"on standby", func(f *Facts) { f.Status.Nodes[1].Standby = true }, finding.Warning},
 		{"maintenance mode", func(f *Facts) {
 			f.Status.MaintenanceUntil, f.Status.MaintenanceBy = now, "fred as root: new switch"
 			f.Domain.MaintenanceUntil, f.Domain.MaintenanceBy = now, "fred as root: new switch"
-		}, api.LevelBad},
+		}, finding.Bad},
 		{"rgmanager does not answer", func(f *Facts) {
 			f.RGManager, f.Status.Services = errors.New("rgmanager is not running on this node"), nil
-		}, api.LevelBad},
-		{"rgmanager does not run elsewhere", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, api.LevelBad},
+		}, finding.Bad},
+		{"rgmanager does not run elsewhere", func(f *Facts) { f.Status.Nodes[1].RGManager = false }, finding.Bad},
 		{"fenced does not answer", func(f *Facts) { f.Fenced = errors.New("fenced is not running on this node") },
-			api.LevelBad},
-		{"not in the fence domain", func(f *Facts) { f.Domain.Joined = false }, api.LevelBad},
-		{"frozen too long", func(f *Facts) { f.Domain.Stale = true }, api.LevelBad},
+			finding.Bad},
+		{"not in the fence domain", func(f *Facts) { f.Domain.Joined = false }, finding.Bad},
+		{"frozen too long", func(f *Facts) { f.Domain.Stale = true }, finding.Bad},
 		{"the quorum disk is lost", func(f *Facts) {
 			f.Status.Nodes = append(f.Status.Nodes, api.Node{Name: "/dev/dasdq1", QDisk: true})
-		}, api.LevelBad},
+		}, finding.Bad},
 		{"a member that nobody configured", func(f *Facts) {
 			f.Status.Nodes = append(f.Status.Nodes,
 				api.Node{ID: 3, Name: "CNODE3", Online: true, RGManager: true, Estranged: true})
-		}, api.LevelBad},
+		}, finding.Bad},
 		{"nothing answers", func(f *Facts) {
 			*f = Facts{
 				RGManager: errors.New("no"), Engine: errors.New("the cluster engine is not running on this node"),
 				Fenced: errors.New("fenced is not running on this node"),
 			}
-		}, api.LevelBad},
+		}, finding.Bad},
 	} {
 		f := well()
 		tc.change(&f)
@@ -119,11 +120,11 @@ func TestJudge(t *testing.T) {
 		if p.Level != tc.level {
 			t.Errorf("%s: level %d, want %d", tc.name, p.Level, tc.level)
 		}
-		if (p.Level == api.LevelGood) != (len(p.Problems) == 0) {
+		if (p.Level == finding.Good) != (len(p.Problems) == 0) {
 			t.Errorf("%s: level %d with %d problems", tc.name, p.Level, len(p.Problems))
 		}
 		for _, x := range p.Problems {
-			if x.Kind == "" || x.Level == api.LevelBad && x.Remedy == "" {
+			if x.Kind == "" || x.Level == finding.Bad && x.Remedy == "" {
 				t.Errorf("%s: a problem has no kind or no remedy: %+v", tc.name, x)
 			}
 		}

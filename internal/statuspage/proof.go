@@ -11,24 +11,25 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/fence"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // The kinds of problems with the proof of fencing. Their object is a node.
 const (
-	KindFencingMissing  api.ProblemKind = "fencing-missing"
-	KindFencingUnproven api.ProblemKind = "fencing-unproven"
-	KindFencingBroken   api.ProblemKind = "fencing-broken"
-	KindFencingChanged  api.ProblemKind = "fencing-changed"
-	KindFencingOld      api.ProblemKind = "fencing-proof-old"
+	KindFencingMissing  finding.Kind = "fencing-missing"
+	KindFencingUnproven finding.Kind = "fencing-unproven"
+	KindFencingBroken   finding.Kind = "fencing-broken"
+	KindFencingChanged  finding.Kind = "fencing-changed"
+	KindFencingOld      finding.Kind = "fencing-proof-old"
 )
 
 // KindFencePathLost is the problem of a node that gets no connection to a fence device of another.
-const KindFencePathLost api.ProblemKind = "fence-device-unreachable"
+const KindFencePathLost finding.Kind = "fence-device-unreachable"
 
 // The kinds of problems with the certificate of a fence device. Their object is the device.
 const (
-	KindCertificateExpires api.ProblemKind = "fence-certificate-expires"
-	KindCertificateInvalid api.ProblemKind = "fence-certificate-invalid"
+	KindCertificateExpires finding.Kind = "fence-certificate-expires"
+	KindCertificateInvalid finding.Kind = "fence-certificate-invalid"
 )
 
 // These texts explain api.ProofStatus.Unrenewed.
@@ -41,7 +42,7 @@ const (
 func (f Facts) proven(node string) bool {
 	wrong := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool {
 		return r.Node == node &&
-			slices.ContainsFunc(r.Problems, func(x api.Problem) bool { return x.Kind == KindWrongMachine })
+			slices.ContainsFunc(r.Problems, func(x finding.Finding) bool { return x.Kind == KindWrongMachine })
 	})
 	if wrong {
 		return false // Its fence devices control another machine.
@@ -99,7 +100,7 @@ func (f Facts) lacksFenceMethod(node string) bool {
 // method or a failed device.
 func (p *Page) judgeProofs(f Facts) {
 	for _, s := range f.Proofs {
-		x := api.Problem{Level: api.LevelBad, Object: s.Name}
+		x := finding.Finding{Level: finding.Bad, Object: s.Name}
 		// A cluster of one node needs no fencing, unless its setup has only put that off ("haobox init --no-fencing").
 		needsFencing := len(f.Proofs) > 1 || s.Postponed
 		proofApplies := s.Proof != nil && !s.ConfigChanged
@@ -129,7 +130,7 @@ func (p *Page) judgeProofs(f Facts) {
 }
 
 // broken returns the problem for a proof in which a device has failed. Another method of the node may still work.
-func broken(s api.ProofStatus) api.Problem {
+func broken(s api.ProofStatus) finding.Finding {
 	a, what := s.Proof.Failure(), s.Name+" cannot be fenced"
 	if s.Proof.Works() {
 		what += " by method " + a.Method
@@ -146,16 +147,17 @@ func broken(s api.ProofStatus) api.Problem {
 		}
 		why = refuses + ", so it is no longer sent"
 	}
-	return api.Problem{Level: api.LevelBad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
+	return finding.Finding{Level: finding.Bad, Kind: KindFencingBroken, Object: s.Name, Since: s.Proof.Since,
 		Remedy: remedy,
 		Text:   fmt.Sprintf("%s: device %s, checked by %s: %s", what, cmp.Or(a.Device, "none"), s.By, why)}
 }
 
 // unproven returns the problem of a member that has no valid proof, and is not reported as broken. Its level is only
-// LevelBusy, because a proof is either under way, or ruled out by an agent or a setting that somebody has chosen.
+// Warning, because a proof is either under way, or ruled out by an agent or a setting that somebody has chosen.
 // s.WaitReason says why no automatic check is coming, and is empty if one is.
-func unproven(s api.ProofStatus) api.Problem {
-	x := api.Problem{Level: api.LevelBusy, Kind: KindFencingUnproven, Object: s.Name, Text: "the fencing of " + s.Name}
+func unproven(s api.ProofStatus) finding.Finding {
+	x := finding.Finding{Level: finding.Warning, Kind: KindFencingUnproven, Object: s.Name,
+		Text: "the fencing of " + s.Name}
 	why, byHand := cmp.Or(s.WaitReason, "a check is in progress"), s.WaitReason != ""
 	switch {
 	case s.Proof == nil, s.SelfChecked:

@@ -8,6 +8,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 func TestProofs(t *testing.T) {
@@ -26,8 +27,8 @@ func TestProofs(t *testing.T) {
 		return s
 	}
 	type problem struct {
-		Level api.Level
-		Kind  api.ProblemKind
+		Level finding.Level
+		Kind  finding.Kind
 	}
 	member := status{Member: true}
 	for _, tc := range []struct {
@@ -41,37 +42,38 @@ func TestProofs(t *testing.T) {
 	}{
 		{name: "proven", status: with(member, works), proven: true},
 		{name: "behind fence_kdump", status: with(member, untold, works), proven: true},
-		{name: "no method", want: []problem{{Level: api.LevelBad, Kind: "fencing-missing"}}},
+		{name: "no method", want: []problem{{Level: finding.Bad, Kind: "fencing-missing"}}},
 		{name: "the only node needs none", alone: true},
 		{name: "away", status: with(status{})},
-		{name: "first proof", status: with(member), want: []problem{{Level: api.LevelBusy, Kind: "fencing-unproven"}},
+		{name: "first proof", status: with(member),
+			want: []problem{{Level: finding.Warning, Kind: "fencing-unproven"}},
 			text: "in progress$", remedy: "^$"},
 		{name: "switched off", status: with(status{Member: true, WaitReason: "why"}),
-			want: []problem{{Level: api.LevelBusy, Kind: "fencing-unproven"}},
+			want: []problem{{Level: finding.Warning, Kind: "fencing-unproven"}},
 			text: "why$", remedy: `^run "haobox fence check"`},
 		{name: "by itself", status: with(status{Member: true, SelfChecked: true}, works),
-			want: []problem{{Level: api.LevelBusy, Kind: "fencing-unproven"}}},
+			want: []problem{{Level: finding.Warning, Kind: "fencing-unproven"}}},
 		{name: "cannot tell", status: with(member, untold),
-			want: []problem{{Level: api.LevelBusy, Kind: "fencing-unproven"}},
+			want: []problem{{Level: finding.Warning, Kind: "fencing-unproven"}},
 			text: "it has no status$", remedy: "^use"},
 		{name: "changed", status: with(status{Member: true, ConfigChanged: true}, fails),
-			want: []problem{{Level: api.LevelBusy, Kind: "fencing-changed"}}},
+			want: []problem{{Level: finding.Warning, Kind: "fencing-changed"}}},
 		{name: "old, without TLS", status: with(status{Member: true, Expired: true, Unrenewed: true}, works),
-			want: []problem{{Level: api.LevelBusy, Kind: "fencing-proof-old"}},
+			want: []problem{{Level: finding.Warning, Kind: "fencing-proof-old"}},
 			text: "without TLS$", remedy: `^run "haobox fence check".*fence_zvm`},
 		{name: "old", status: with(status{Member: true, Expired: true}, works),
-			want: []problem{{Level: api.LevelBusy, Kind: "fencing-proof-old"}}},
-		{name: "failed", status: with(member, fails), want: []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
+			want: []problem{{Level: finding.Warning, Kind: "fencing-proof-old"}}},
+		{name: "failed", status: with(member, fails), want: []problem{{Level: finding.Bad, Kind: "fencing-broken"}},
 			text: "a cannot be fenced: device d, checked by b: no guest"},
 		{name: "a victim", status: with(status{}, fails), victim: true},
 		{name: "one method", status: with(member, works, fails), proven: true,
-			want: []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
+			want: []problem{{Level: finding.Bad, Kind: "fencing-broken"}},
 			text: "by method 2"},
 		{name: "password", status: with(member, answer("1", api.OutcomeFailed, "BAD_USER_PW")),
-			want:   []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
+			want:   []problem{{Level: finding.Bad, Kind: "fencing-broken"}},
 			remedy: "^correct the password"},
 		{name: "authority", status: with(member, answer("1", api.OutcomeDenied, "no")),
-			want:   []problem{{Level: api.LevelBad, Kind: "fencing-broken"}},
+			want:   []problem{{Level: finding.Bad, Kind: "fencing-broken"}},
 			remedy: "--retry-password"},
 	} {
 		tc.status.Name = "a"

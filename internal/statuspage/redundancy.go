@@ -3,7 +3,7 @@
 // may not work as cluster.conf provides. A weakness that cluster.conf itself has is the administrator's choice, and is
 // not reported here.
 //
-// A "gap" is one reason why the cluster would not survive a loss. LevelBad asks for a person, while LevelBusy is
+// A "gap" is one reason why the cluster would not survive a loss. Bad asks for a person, while Warning is
 // expected to pass by itself.
 
 package statuspage
@@ -14,11 +14,12 @@ import (
 
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // KindNoRedundancy is the problem of a service that has failed on the nodes that would take it over, or of a node that
 // cannot be lost for a reason that no other problem names.
-const KindNoRedundancy api.ProblemKind = "no-redundancy"
+const KindNoRedundancy finding.Kind = "no-redundancy"
 
 // provingTime is how long the first proofs of fencing and the votes of a quorum device may take after a start or a
 // change. Our choice: they take seconds.
@@ -34,14 +35,14 @@ func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 		if g.State != api.ServiceStarted || ServingOf(&g).InDoubt() {
 			continue
 		}
-		x := api.Problem{Kind: KindNoRedundancy, Object: shortName(g.Name)}
+		x := finding.Finding{Kind: KindNoRedundancy, Object: shortName(g.Name)}
 		x.Text, x.Remedy = api.DescribeSuspects(x.Object, g.Suspects...)
 		for _, gap := range losses[f.Status.NodeName(g.Owner)].Gaps {
 			switch {
 			case gap.Service == g.Name && gap.Suspect != "": // It would go to a node where it has failed before.
-				x.Level = api.LevelBad
+				x.Level = finding.Bad
 			case gap.Service == g.Name || gap.Service == "": // It is not known whether a further node would take it.
-				x.Level = max(x.Level, api.LevelBusy)
+				x.Level = max(x.Level, finding.Warning)
 			}
 		}
 		p.add(x)
@@ -55,7 +56,7 @@ func (p *Page) judgeSuspects(f Facts, losses map[string]whatif.Answer) {
 // votes, although cluster.conf provides for that loss. It is a last resort, and adds nothing if the cluster has a
 // known obstacle to any recovery, or if another problem already asks for a person.
 func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]whatif.Answer) {
-	isBad := func(x api.Problem) bool { return x.Level == api.LevelBad && x.Kind != KindDiskFull }
+	isBad := func(x finding.Finding) bool { return x.Level == finding.Bad && x.Kind != KindDiskFull }
 	if c.Obstacle != "" || slices.ContainsFunc(p.Problems, isBad) {
 		return
 	}
@@ -72,8 +73,8 @@ func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]wha
 		case whatif.Ask(configured, losses[n.Name].Event).Gap(gap.Topic) != nil:
 			continue // cluster.conf does not provide for that loss.
 		}
-		x := api.Problem{
-			Level: api.LevelBusy, Kind: KindNoRedundancy, Object: n.Name,
+		x := finding.Finding{
+			Level: finding.Warning, Kind: KindNoRedundancy, Object: n.Name,
 			Text: "the cluster cannot lose " + n.Name + ": " + gap.Text, Remedy: gap.Remedy,
 		}
 		if x.Remedy == "" {
@@ -82,7 +83,7 @@ func (p *Page) judgeUnexplained(f Facts, c whatif.Cluster, losses map[string]wha
 		// Memory knows when a problem was first seen. Abs keeps a clock that was set back from extending the wait.
 		since := f.Memory.since(x)
 		if !since.IsZero() && f.Now.Sub(since).Abs() >= provingTime {
-			x.Level = api.LevelBad
+			x.Level = finding.Bad
 		}
 		p.add(x)
 	}

@@ -9,10 +9,11 @@ import (
 
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
-func levelOf(p *Page, kind api.ProblemKind) string {
-	if i := slices.IndexFunc(p.Problems, func(x api.Problem) bool { return x.Kind == kind }); i >= 0 {
+func levelOf(p *Page, kind finding.Kind) string {
+	if i := slices.IndexFunc(p.Problems, func(x finding.Finding) bool { return x.Kind == kind }); i >= 0 {
 		text, _ := p.Problems[i].Level.MarshalText()
 		return string(text)
 	}
@@ -47,7 +48,7 @@ func TestNoRedundancy_OfAService(t *testing.T) {
 type alerted struct {
 	Change  int
 	Event   api.EventKind
-	Problem api.ProblemKind
+	Problem finding.Kind
 }
 
 // play lets three minutes pass after each change, and returns the alerts.
@@ -104,7 +105,7 @@ func TestProblem_EndsOnlyWithItsCause(t *testing.T) {
 		f.Now, f.Memory = now, memory
 	}
 	lacks := func(f *Facts) { f.Status.Nodes[1].Lacks = []api.Shortfall{{Service: "service:web", Text: "no disk"}} }
-	for kind, changes := range map[api.ProblemKind][][]func(*Facts){
+	for kind, changes := range map[finding.Kind][][]func(*Facts){
 		KindFencingBroken: {{
 			func(f *Facts) {
 				f.Proofs[1].Proof = &api.Proof{Node: 2, Answers: []api.DeviceAnswer{{Outcome: api.OutcomeFailed}}}

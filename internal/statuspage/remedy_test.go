@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -29,7 +30,7 @@ func TestRemedies(t *testing.T) {
 		f := well()
 		change(&f)
 		p := Judge(f)
-		for _, x := range []api.Problem{p.Problems[0], p.Incidents()[0].Cause} {
+		for _, x := range []finding.Finding{p.Problems[0], p.Incidents()[0].Cause} {
 			if !strings.Contains(x.Line(), want) || strings.Contains(x.Line(), "ssl_ca") {
 				t.Errorf("got %q, want %q", x.Line(), want)
 			}

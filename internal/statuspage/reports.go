@@ -6,34 +6,35 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // The kinds of problems that come from the nodes' reports.
 const (
-	KindConfigNotInForce api.ProblemKind = "config-not-in-force"
-	KindConfigActivating api.ProblemKind = "config-activating"
-	KindConfigsDiffer    api.ProblemKind = "configs-differ"
-	KindCorosyncDiffers  api.ProblemKind = "corosync-differs"
-	KindDiskUnreachable  api.ProblemKind = "disk-unreachable"
-	KindDiskErased       api.ProblemKind = "disk-erased"
-	KindQdiskdNotInForce api.ProblemKind = "qdiskd-not-in-force"
-	KindAlertMissing     api.ProblemKind = "alert-not-installed"
-	KindAlertUndelivered api.ProblemKind = "alert-not-delivered"
-	KindSecretMissing    api.ProblemKind = "secret-missing"
-	KindSecretDamaged    api.ProblemKind = "secret-damaged"
-	KindSecretConflict   api.ProblemKind = "secret-conflict"
-	KindFileChanged      api.ProblemKind = "file-changed"
-	KindFileRestored     api.ProblemKind = "file-restored"
-	KindProgramReplaced  api.ProblemKind = "program-replaced"
-	KindLinkDown         api.ProblemKind = "link-down"
-	KindLinkLossy        api.ProblemKind = "link-loses-frames"
-	KindLinkMTU          api.ProblemKind = "link-mtu"
-	KindEventsOff        api.ProblemKind = "events-off"
-	KindNoSecretKey      api.ProblemKind = "no-secret-key"
-	KindKeyExposed       api.ProblemKind = "key-exposed"
-	KindSSIMemberAway    api.ProblemKind = "ssi-member-away"
-	KindOutsider         api.ProblemKind = "outsider"
-	KindNoReport         api.ProblemKind = "no-report"
+	KindConfigNotInForce finding.Kind = "config-not-in-force"
+	KindConfigActivating finding.Kind = "config-activating"
+	KindConfigsDiffer    finding.Kind = "configs-differ"
+	KindCorosyncDiffers  finding.Kind = "corosync-differs"
+	KindDiskUnreachable  finding.Kind = "disk-unreachable"
+	KindDiskErased       finding.Kind = "disk-erased"
+	KindQdiskdNotInForce finding.Kind = "qdiskd-not-in-force"
+	KindAlertMissing     finding.Kind = "alert-not-installed"
+	KindAlertUndelivered finding.Kind = "alert-not-delivered"
+	KindSecretMissing    finding.Kind = "secret-missing"
+	KindSecretDamaged    finding.Kind = "secret-damaged"
+	KindSecretConflict   finding.Kind = "secret-conflict"
+	KindFileChanged      finding.Kind = "file-changed"
+	KindFileRestored     finding.Kind = "file-restored"
+	KindProgramReplaced  finding.Kind = "program-replaced"
+	KindLinkDown         finding.Kind = "link-down"
+	KindLinkLossy        finding.Kind = "link-loses-frames"
+	KindLinkMTU          finding.Kind = "link-mtu"
+	KindEventsOff        finding.Kind = "events-off"
+	KindNoSecretKey      finding.Kind = "no-secret-key"
+	KindKeyExposed       finding.Kind = "key-exposed"
+	KindSSIMemberAway    finding.Kind = "ssi-member-away"
+	KindOutsider         finding.Kind = "outsider"
+	KindNoReport         finding.Kind = "no-report"
 )
 
 // judgeReports adds what the nodes say about themselves, and names those that say nothing. Each node's fenced sends a
@@ -49,12 +50,12 @@ func (p *Page) judgeReports(f Facts) {
 	}
 	for _, n := range f.Status.Nodes {
 		reported := slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return r.ID == n.ID })
-		explained := slices.ContainsFunc(p.Problems, func(x api.Problem) bool {
+		explained := slices.ContainsFunc(p.Problems, func(x finding.Finding) bool {
 			return x.Kind == KindFencedDown && x.Object == n.Name
 		})
 		owesReport := n.Online && !n.QDisk && !reported // The status lists the quorum disk as a node too.
 		if owesReport && !explained {
-			p.add(api.Problem{Level: api.LevelBusy, Kind: KindNoReport, Object: n.Name,
+			p.add(finding.Finding{Level: finding.Warning, Kind: KindNoReport, Object: n.Name,
 				Text: n.Name + " has not reported its state: its fenced is starting, is not running, " +
 					"or is from an older release",
 				Remedy: fmt.Sprintf(`if this persists, update %s and run "systemctl restart haobox-fenced" there`,
@@ -64,7 +65,7 @@ func (p *Page) judgeReports(f Facts) {
 }
 
 // knowsAlready reports whether the page has a better source for a problem than the report of a node.
-func (p *Page) knowsAlready(f Facts, x api.Problem) bool {
+func (p *Page) knowsAlready(f Facts, x finding.Finding) bool {
 	switch x.Kind {
 	case KindRival:
 		// A rival would start a resource outside the cluster. The nodes have just been asked for those, or a readiness
@@ -79,15 +80,16 @@ func (p *Page) knowsAlready(f Facts, x api.Problem) bool {
 
 // activating reports whether this node is in the middle of a change of the configuration.
 func (f Facts) activating() bool {
-	own := func(x api.Problem) bool { return x.Kind == KindConfigActivating && x.Object == f.localName() }
+	own := func(x finding.Finding) bool { return x.Kind == KindConfigActivating && x.Object == f.localName() }
 	return slices.ContainsFunc(f.Reports, func(r api.NodeReport) bool { return slices.ContainsFunc(r.Problems, own) })
 }
 
 // Reported returns the problems that the nodes have found. One that several nodes share comes once.
-func Reported(all []api.NodeReport) (out []api.Problem) {
+func Reported(all []api.NodeReport) (out []finding.Finding) {
 	for _, r := range all {
 		for _, x := range r.Problems {
-			i := slices.IndexFunc(out, func(o api.Problem) bool { return o.Kind == x.Kind && o.Object == x.Object })
+			same := func(o finding.Finding) bool { return o.Kind == x.Kind && o.Object == x.Object }
+			i := slices.IndexFunc(out, same)
 			switch {
 			case i < 0:
 				out = append(out, x)
@@ -100,7 +102,7 @@ func Reported(all []api.NodeReport) (out []api.Problem) {
 }
 
 // isWorseOrOlder compares two problems by their levels, and then by their beginnings.
-func isWorseOrOlder(a, b api.Problem) bool {
+func isWorseOrOlder(a, b finding.Finding) bool {
 	if a.Level != b.Level {
 		return a.Level > b.Level
 	}
@@ -110,7 +112,7 @@ func isWorseOrOlder(a, b api.Problem) bool {
 // CompareConfigs returns a problem if some nodes have another configuration than the first one. The difference is
 // as old as the latest change on any node. It counts as lasting, and so as a fault, only when every node has had its
 // configuration for longer than an orderly change takes.
-func CompareConfigs(all []api.NodeReport) []api.Problem {
+func CompareConfigs(all []api.NodeReport) []finding.Finding {
 	if len(all) == 0 {
 		return nil
 	}
@@ -129,7 +131,7 @@ func CompareConfigs(all []api.NodeReport) []api.Problem {
 			differing = append(differing, r.Node)
 		}
 	}
-	x := api.Problem{Level: age.Level(), Kind: KindConfigsDiffer, Since: age.Since,
+	x := finding.Finding{Level: age.Level(), Kind: KindConfigsDiffer, Since: age.Since,
 		Remedy: fmt.Sprintf("set config_version to %d in the right one, then run \"cman_tool version -r\" there",
 			newest+1)}
 	switch {
@@ -141,5 +143,5 @@ func CompareConfigs(all []api.NodeReport) []api.Problem {
 	default:
 		return nil
 	}
-	return []api.Problem{x}
+	return []finding.Finding{x}
 }

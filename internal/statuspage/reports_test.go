@@ -7,19 +7,20 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // gist is a problem without its texts.
 type gist struct {
-	Level  api.Level
-	Kind   api.ProblemKind
+	Level  finding.Level
+	Kind   finding.Kind
 	Object string
 }
 
-func busy(kind api.ProblemKind, object string) gist { return gist{api.LevelBusy, kind, object} }
-func bad(kind api.ProblemKind, object string) gist  { return gist{api.LevelBad, kind, object} }
+func busy(kind finding.Kind, object string) gist { return gist{finding.Warning, kind, object} }
+func bad(kind finding.Kind, object string) gist  { return gist{finding.Bad, kind, object} }
 
-func gistsOf(problems []api.Problem) (all []gist) {
+func gistsOf(problems []finding.Finding) (all []gist) {
 	for _, x := range problems {
 		all = append(all, gist{Level: x.Level, Kind: x.Kind, Object: x.Object})
 	}
@@ -55,14 +56,14 @@ func TestReports(t *testing.T) {
 		{"another content", func(_ *Facts, r []api.NodeReport) { r[2].Sum = "other" },
 			[]gist{bad("configs-differ", "")}, `cluster.conf on c differs from that on a.*`},
 		{"a problem of two", func(_ *Facts, r []api.NodeReport) {
-			r[0].Problems = []api.Problem{{Level: api.LevelBusy, Kind: "new"}}
-			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: "new", Text: "worse"}}
+			r[0].Problems = []finding.Finding{{Level: finding.Warning, Kind: "new"}}
+			r[1].Problems = []finding.Finding{{Level: finding.Bad, Kind: "new", Text: "worse"}}
 		}, []gist{bad("new", "")}, `worse`},
 		{"a rival", func(_ *Facts, r []api.NodeReport) {
-			r[1].Problems = []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
+			r[1].Problems = []finding.Finding{{Level: finding.Bad, Kind: KindRival, Object: "b"}}
 		}, []gist{bad("rival", "b")}, ``},
 		{"a rival that a fresh search no longer finds", func(f *Facts, r []api.NodeReport) {
-			f.RivalsFresh, r[1].Problems = true, []api.Problem{{Level: api.LevelBad, Kind: KindRival, Object: "b"}}
+			f.RivalsFresh, r[1].Problems = true, []finding.Finding{{Level: finding.Bad, Kind: KindRival, Object: "b"}}
 		}, nil, ``},
 		{"the link of one node", func(_ *Facts, r []api.NodeReport) {
 			r[0].Links, r[1].Links, r[2].Links = dead(true, "c"), dead(false, "c"), dead(false, "a", "b")
@@ -107,7 +108,7 @@ func TestReports(t *testing.T) {
 
 func TestReports_StoppedFencedIsOneProblem(t *testing.T) {
 	t.Parallel()
-	p := Page{Problems: []api.Problem{{Kind: KindFencedDown, Object: "a"}}}
+	p := Page{Problems: []finding.Finding{{Kind: KindFencedDown, Object: "a"}}}
 	p.judgeReports(
 		Facts{Status: &api.Status{Nodes: []api.Node{{ID: 1, Name: "a", Online: true}}}, Reports: []api.NodeReport{}})
 	if len(p.Problems) != 1 {
@@ -124,9 +125,9 @@ func TestReports_SilencePromisesNothing(t *testing.T) {
 	}{
 		"a good report":   {api.NodeReport{ID: 2}, 2},
 		"none":            {api.NodeReport{ID: 3}, 0},
-		"an old one":      {api.NodeReport{ID: 2, Problems: []api.Problem{OldReport("CNODE2", api.Age{})}}, 0},
-		"a stalled ring":  {api.NodeReport{ID: 2, Problems: []api.Problem{RingStalled("CNODE2", api.Age{})}}, 0},
-		"rgmanager hangs": {api.NodeReport{ID: 2, Problems: []api.Problem{Hangs(api.RGManager, "CNODE2")}}, 0},
+		"an old one":      {api.NodeReport{ID: 2, Problems: []finding.Finding{OldReport("CNODE2", api.Age{})}}, 0},
+		"a stalled ring":  {api.NodeReport{ID: 2, Problems: []finding.Finding{RingStalled("CNODE2", api.Age{})}}, 0},
+		"rgmanager hangs": {api.NodeReport{ID: 2, Problems: []finding.Finding{Hangs(api.RGManager, "CNODE2")}}, 0},
 	} {
 		f := well()
 		f.Reports = []api.NodeReport{{ID: 1}, tc.other}

@@ -2,7 +2,7 @@
 // api.Wait, in which rgmanager says what a service is waiting for. The functions named of... turn that into a problem
 // with a level and a remedy.
 //
-// LevelBusy passes by itself or is intended, and LevelBad needs a person. The owner of a service is the node that runs
+// Warning passes by itself or is intended, and Bad needs a person. The owner of a service is the node that runs
 // it. A clone is a service with an instance on each of several nodes, and all its instances share one row. Throughout,
 // g is a service (a resource group), and Wait.On names the node or service that it waits for.
 
@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
@@ -53,7 +54,7 @@ type serviceJudge struct {
 }
 
 type sharedWait struct {
-	api.Problem
+	finding.Finding
 	services int
 }
 
@@ -82,7 +83,7 @@ func (p *Page) judgeServices(f Facts) {
 		if w.services > 1 {
 			w.Text += fmt.Sprintf(" (and %d more)", w.services-1)
 		}
-		p.add(w.Problem)
+		p.add(w.Finding)
 	}
 	slices.SortFunc(p.Services, func(a, b ServiceRow) int {
 		return cmp.Or(cmp.Compare(b.Level, a.Level), cmp.Compare(a.Name, b.Name))
@@ -99,7 +100,7 @@ func (j *serviceJudge) judgeLeftOut(x api.LeftOutService) {
 		i, j.Services = len(j.Services), append(j.Services, row)
 	}
 	report := j.reporter(&j.Services[i])
-	report(api.LevelBad, KindServiceLeftOut, time.Time{}, "cannot run, because of an error in cluster.conf: "+x.Error,
+	report(finding.Bad, KindServiceLeftOut, time.Time{}, "cannot run, because of an error in cluster.conf: "+x.Error,
 		`"haobox config check" lists all errors; fix them with "haobox config edit"`)
 }
 
@@ -142,10 +143,10 @@ func (j *serviceJudge) row(g api.Service) ServiceRow {
 // reporter returns a function that adds a problem of the service in row, and raises the level of the row to match.
 func (j *serviceJudge) reporter(
 	row *ServiceRow,
-) func(level api.Level, kind api.ProblemKind, since time.Time, text, remedy string) {
-	return func(level api.Level, kind api.ProblemKind, since time.Time, text, remedy string) {
+) func(level finding.Level, kind finding.Kind, since time.Time, text, remedy string) {
+	return func(level finding.Level, kind finding.Kind, since time.Time, text, remedy string) {
 		row.Level = max(row.Level, level)
-		j.add(api.Problem{
+		j.add(finding.Finding{
 			Level: level, Kind: kind, Object: row.Name, Since: since, Text: row.Name + " " + text, Remedy: remedy,
 		})
 	}
@@ -163,23 +164,23 @@ func (j *serviceJudge) judgeState(g api.Service, row *ServiceRow) {
 		row.Reason = g.Reason
 		// NodeName returns "none" if neither node is known. That part of the text is cut off then.
 		text := "failed, and may still be running on " + st.NodeName(cmp.Or(g.StopFailedOn, g.LastOwner))
-		report(api.LevelBad, KindServiceFailed, g.Transition, strings.TrimSuffix(text, " on none"),
+		report(finding.Bad, KindServiceFailed, g.Transition, strings.TrimSuffix(text, " on none"),
 			`once all of it has stopped: "haobox service start `+shell.Word(name)+`"`)
 	case g.State == api.ServiceStopped && j.f.sketch:
 		// The status comes from other software, such as the ricci of RHEL 6, and does not say why.
-		report(api.LevelBusy, KindServiceDown, g.Transition, "is stopped", "")
+		report(finding.Warning, KindServiceDown, g.Transition, "is stopped", "")
 	case g.State == api.ServiceStopped:
-		report(api.LevelBad, KindServiceDown, g.Transition, "is stopped",
+		report(finding.Bad, KindServiceDown, g.Transition, "is stopped",
 			fmt.Sprintf(`see "haobox why %s", or start it with "haobox service start %[1]s"`, shell.Word(name)))
 	case slices.Contains(recoveryStates, g.State):
-		report(api.LevelBad, KindServiceDown, row.Since, "is "+row.State, `see "haobox why `+shell.Word(name)+`"`)
+		report(finding.Bad, KindServiceDown, row.Since, "is "+row.State, `see "haobox why `+shell.Word(name)+`"`)
 	case g.Failures.Disabled:
 		row.Reason = g.Reason
-		report(api.LevelBad, KindServiceDown, g.Transition, "has failed, and its recovery policy has disabled it",
+		report(finding.Bad, KindServiceDown, g.Transition, "has failed, and its recovery policy has disabled it",
 			fmt.Sprintf(`start it with "haobox service start %s", or keep it stopped with "haobox service stop %[1]s"`,
 				shell.Word(name)))
 	case g.State != api.ServiceStarted: // disabled, as somebody wanted it
-		row.Level = api.LevelBusy
+		row.Level = finding.Warning
 	}
 }
 
@@ -188,20 +189,20 @@ func (j *serviceJudge) judgeState(g api.Service, row *ServiceRow) {
 func (j *serviceJudge) judgeFlagsAndFailures(g api.Service, row *ServiceRow) {
 	name, report := row.Name, j.reporter(row)
 	if g.Flags&api.FlagFrozen != 0 {
-		report(api.LevelBusy, KindServiceFrozen, time.Time{},
+		report(finding.Warning, KindServiceFrozen, time.Time{},
 			"is frozen: the cluster does not check, start or stop it",
 			`unfreeze it with "haobox service thaw `+shell.Word(name)+`"`)
 	}
 	if g.Flags&api.FlagPartial != 0 {
 		row.Reason = g.Reason
 		text, remedy := lackOf(g)
-		report(api.LevelBad, KindServicePartial, time.Time{}, text, remedy)
+		report(finding.Bad, KindServicePartial, time.Time{}, text, remedy)
 	}
 	if g.Failures.Count > 1 && g.State != api.ServiceDisabled {
 		row.Failures = g.Failures.Count
 	}
 	if g.Failures.Repeating {
-		report(api.LevelBad, KindServiceFailing, cmp.Or(g.Failures.Began, g.Failures.Since),
+		report(finding.Bad, KindServiceFailing, cmp.Or(g.Failures.Began, g.Failures.Since),
 			"has failed "+g.Failures.String()+", despite recovery", `see "haobox why `+shell.Word(name)+`"`)
 	}
 }
@@ -232,7 +233,7 @@ func (j *serviceJudge) judgeWait(g api.Service, row *ServiceRow) {
 		// These have a cause outside of the service, so all services with the same cause share one problem.
 		i := slices.IndexFunc(j.shared, func(w sharedWait) bool { return w.Kind == x.Kind && w.Object == x.Object })
 		if i < 0 {
-			i, j.shared = len(j.shared), append(j.shared, sharedWait{Problem: x})
+			i, j.shared = len(j.shared), append(j.shared, sharedWait{Finding: x})
 		}
 		j.shared[i].services++
 	default:
@@ -243,13 +244,13 @@ func (j *serviceJudge) judgeWait(g api.Service, row *ServiceRow) {
 
 // ofWait returns the problem of a waiting service, without its text. rgmanager supplies a remedy only if the placement
 // rules leave the service without a node.
-func (j *serviceJudge) ofWait(g api.Service) api.Problem {
+func (j *serviceJudge) ofWait(g api.Service) finding.Finding {
 	if g.Wait.Remedy != "" {
 		return ofPlacement(g.Wait)
 	}
 	name, on := shortName(g.Name), shortName(g.Wait.On)
-	bad := func(kind api.ProblemKind, remedy string) api.Problem {
-		return api.Problem{Level: api.LevelBad, Kind: kind, Remedy: remedy}
+	bad := func(kind finding.Kind, remedy string) finding.Finding {
+		return finding.Finding{Level: finding.Bad, Kind: kind, Remedy: remedy}
 	}
 	switch g.Wait.For {
 	case api.WaitForQuorum:
@@ -257,7 +258,7 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 	case api.WaitForOwner, api.WaitForNode:
 		return j.ofAbsent(g.Wait)
 	case api.WaitForLease:
-		return api.Problem{Level: api.LevelBusy, Kind: KindWaitSuccessor, Object: on}
+		return finding.Finding{Level: finding.Warning, Kind: KindWaitSuccessor, Object: on}
 	case api.WaitForMaintenanceEnd:
 		return bad(KindWaitPerson, `run "haobox cluster maintenance off"`)
 	case api.WaitForCleanup:
@@ -270,13 +271,13 @@ func (j *serviceJudge) ofWait(g api.Service) api.Problem {
 		return bad(KindServiceDown, `run "haobox service thaw `+shell.Word(name)+`"`)
 	case api.WaitForDependency:
 		if !j.disabled[g.Wait.On] { // The dependency is starting, or is reported as a problem of its own.
-			return api.Problem{
-				Level: api.LevelBusy, Kind: KindWaitDependency, Remedy: `see "haobox why ` + shell.Word(on) + `"`,
+			return finding.Finding{
+				Level: finding.Warning, Kind: KindWaitDependency, Remedy: `see "haobox why ` + shell.Word(on) + `"`,
 			}
 		}
 		return bad(KindWaitDependency, `start both with "haobox service start `+shell.Word(on)+`"`)
 	case api.WaitForConfig:
-		return api.Problem{Level: api.LevelBusy, Kind: KindChanging}
+		return finding.Finding{Level: finding.Warning, Kind: KindChanging}
 	case api.WaitForRetry:
 		return bad(KindWaitRetry, retryRemedy(g))
 	case api.WaitForRepair:
@@ -304,21 +305,21 @@ func retryRemedy(g api.Service) string {
 }
 
 // ofPlacement judges a service that no node may run. The remedy comes from the scheduler's table of verdicts.
-func ofPlacement(w api.Wait) api.Problem {
-	x := api.Problem{Level: api.LevelBad, Kind: KindWaitPlace, Remedy: w.Remedy}
+func ofPlacement(w api.Wait) finding.Finding {
+	x := finding.Finding{Level: finding.Bad, Kind: KindWaitPlace, Remedy: w.Remedy}
 	needsOtherStopped := strings.HasPrefix(w.On, "!") && strings.Contains(w.On, ":") // Such as "!service:db".
 	switch {
 	case w.For == api.WaitForRetry:
 		x.Kind = KindWaitRetry
 	case w.For == api.WaitForCondition && needsOtherStopped:
-		x.Level = api.LevelBusy // It gives way to another service, as somebody wanted it.
+		x.Level = finding.Warning // It gives way to another service, as somebody wanted it.
 	}
 	return x
 }
 
 // ofAbsent judges the wait for a node whose rgmanager is not a working member.
-func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
-	x := api.Problem{Level: api.LevelBad, Kind: KindWaitNode, Object: w.On}
+func (j *serviceJudge) ofAbsent(w api.Wait) finding.Finding {
+	x := finding.Finding{Level: finding.Bad, Kind: KindWaitNode, Object: w.On}
 	switch n := j.f.Status.Node(w.On); {
 	case j.f.fenceState(w.On) == api.NodeVictim:
 		x.Kind, x.Remedy = KindWaitFencing, j.f.confirmOff(w.On)
@@ -338,10 +339,10 @@ func (j *serviceJudge) ofAbsent(w api.Wait) api.Problem {
 }
 
 // ofWork judges a service whose agents are at work.
-func (j *serviceJudge) ofWork(g api.Service) api.Problem {
-	x := api.Problem{Level: api.LevelBusy, Kind: KindChanging}
+func (j *serviceJudge) ofWork(g api.Service) finding.Finding {
+	x := finding.Finding{Level: finding.Warning, Kind: KindChanging}
 	if g.State == api.ServiceRecoverable {
-		x.Level, x.Kind, x.Since = api.LevelBad, KindServiceDown, g.Transition
+		x.Level, x.Kind, x.Since = finding.Bad, KindServiceDown, g.Transition
 		x.Remedy = `"haobox why ` + shell.Word(shortName(g.Name)) + `" shows what failed`
 	}
 	// In these states, the last transition was not the beginning of the work.
@@ -351,7 +352,7 @@ func (j *serviceJudge) ofWork(g api.Service) api.Problem {
 		x.Kind, x.Since = KindServiceSlow, g.Transition
 		x.Remedy = "rgmanager.log on " + g.Wait.On + " shows which agent; if it is hung, kill its process"
 		if took >= stuckAfter {
-			x.Level = api.LevelBad
+			x.Level = finding.Bad
 		}
 	}
 	if g.Wait.For == api.WaitForResource {

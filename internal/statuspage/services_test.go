@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 func TestJudge_ServiceWithAnError(t *testing.T) {
@@ -13,7 +14,7 @@ func TestJudge_ServiceWithAnError(t *testing.T) {
 	f.Status.LeftOut = []api.LeftOutService{{Name: "service:ledger", Error: "line 7: no such resource"}}
 	p := Judge(f)
 	text := p.Text(View{})
-	if p.Level != api.LevelBad || strings.Contains(text, "Can lose") ||
+	if p.Level != finding.Bad || strings.Contains(text, "Can lose") ||
 		!strings.Contains(text, "ledger cannot run, because of an error in cluster.conf: line 7: no such resource") {
 		t.Errorf("level %v:\n%s", p.Level, text)
 	}
@@ -22,7 +23,7 @@ func TestJudge_ServiceWithAnError(t *testing.T) {
 	}
 	// Only this node finds the error.
 	f.Status.LeftOut[0].Name = f.Status.Services[0].Name
-	if p := Judge(f); p.Level != api.LevelBad || len(p.Services) != len(f.Status.Services) {
+	if p := Judge(f); p.Level != finding.Bad || len(p.Services) != len(f.Status.Services) {
 		t.Errorf("level %v:\n%s", p.Level, p.Text(View{}))
 	}
 }

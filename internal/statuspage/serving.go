@@ -12,14 +12,15 @@ import (
 
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // These are the kinds of problems of a service that is not known to serve.
 const (
-	KindUnhealthy     api.ProblemKind = "service-unhealthy"
-	KindUnreachable   api.ProblemKind = "service-unreachable"
-	KindHealthPending api.ProblemKind = "service-pending"
+	KindUnhealthy     finding.Kind = "service-unhealthy"
+	KindUnreachable   finding.Kind = "service-unreachable"
+	KindHealthPending finding.Kind = "service-pending"
 )
 
 // Serving says whether a service or an instance serves its clients.
@@ -88,12 +89,12 @@ func (j *serviceJudge) judgeServing(g *api.Service, row *ServiceRow) {
 		return
 	}
 	h, name := g.Health, shortName(g.ConfiguredName())
-	x := api.Problem{Level: api.LevelBad, Kind: KindUnhealthy, Object: row.Name,
+	x := finding.Finding{Level: finding.Bad, Kind: KindUnhealthy, Object: row.Name,
 		Text: row.Name + " " + row.Health.Text, Remedy: `"haobox why ` + shell.Word(row.Name) +
 			`" shows its last output`}
 	switch {
 	case row.Health.State == api.HealthPending:
-		x.Level, x.Kind, x.Remedy = api.LevelBusy, KindHealthPending, ""
+		x.Level, x.Kind, x.Remedy = finding.Warning, KindHealthPending, ""
 	case h.State == api.HealthPassing: // The owner's check passes, so the doubt comes from a peer.
 		x.Kind = KindUnreachable
 		x.Remedy = "check the firewall of each node, and the network; " +
@@ -139,7 +140,7 @@ func (g ServiceRow) Serves() bool {
 
 // Fails reports whether a problem gives "haobox status" and "haobox doctor" the exit status 1: it needs a person, or a
 // service has yet to pass its check.
-func Fails(x api.Problem) bool { return x.Level == api.LevelBad || x.Kind == KindHealthPending }
+func Fails(x finding.Finding) bool { return x.Level == finding.Bad || x.Kind == KindHealthPending }
 
 // OK reports whether no problem Fails.
 func (p *Page) OK() bool { return !slices.ContainsFunc(p.Problems, Fails) }
@@ -148,15 +149,15 @@ func (p *Page) OK() bool { return !slices.ContainsFunc(p.Problems, Fails) }
 // that is just moving, does not count.
 func (p *Page) notServing() string {
 	for _, x := range p.Problems {
-		if slices.Contains([]api.ProblemKind{KindUnhealthy, KindUnreachable, KindHealthPending}, x.Kind) {
+		if slices.Contains([]finding.Kind{KindUnhealthy, KindUnreachable, KindHealthPending}, x.Kind) {
 			return x.Object
 		}
-		if x.Kind == resource.ProblemCommitsWait && x.Level == api.LevelBad {
+		if x.Kind == resource.ProblemCommitsWait && x.Level == finding.Bad {
 			return x.Object
 		}
 	}
 	for _, g := range p.Services {
-		if g.Level == api.LevelBad && g.State != api.ServiceStarted.String() {
+		if g.Level == finding.Bad && g.State != api.ServiceStarted.String() {
 			return g.Name
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 func TestServing(t *testing.T) {
@@ -16,18 +17,18 @@ func TestServing(t *testing.T) {
 	const url, pending, passing, failing = "http://:80/", api.HealthPending, api.HealthPassing, api.HealthFailing
 	for _, tc := range []struct {
 		health h
-		level  api.Level
+		level  finding.Level
 		want   string
 	}{
-		{h{}, api.LevelGood, "no health check"},
-		{h{Check: url, State: passing, Peer: pending}, api.LevelGood, "Can lose"},
-		{h{Check: url, State: pending}, api.LevelBusy, "has not passed its health check yet"},
-		{h{State: pending}, api.LevelBusy, "is not serving yet"},
-		{h{Check: url, State: pending, Recovering: true}, api.LevelBad, "has not passed it since"},
-		{h{Check: url, State: failing, Text: "status 503"}, api.LevelBad, "is failing its health check: status 503"},
-		{h{Check: url, State: failing, Everywhere: true}, api.LevelBad, "keeps running on CNODE1; check what it"},
-		{h{State: failing}, api.LevelBad, "haobox service restart"},
-		{h{State: passing, Peer: failing, PeerText: "port 80"}, api.LevelBad, "port 80; check the firewall of each"},
+		{h{}, finding.Good, "no health check"},
+		{h{Check: url, State: passing, Peer: pending}, finding.Good, "Can lose"},
+		{h{Check: url, State: pending}, finding.Warning, "has not passed its health check yet"},
+		{h{State: pending}, finding.Warning, "is not serving yet"},
+		{h{Check: url, State: pending, Recovering: true}, finding.Bad, "has not passed it since"},
+		{h{Check: url, State: failing, Text: "status 503"}, finding.Bad, "is failing its health check: status 503"},
+		{h{Check: url, State: failing, Everywhere: true}, finding.Bad, "keeps running on CNODE1; check what it"},
+		{h{State: failing}, finding.Bad, "haobox service restart"},
+		{h{State: passing, Peer: failing, PeerText: "port 80"}, finding.Bad, "port 80; check the firewall of each"},
 	} {
 		for _, clone := range []bool{false, true} {
 			f := well()
@@ -38,7 +39,7 @@ func TestServing(t *testing.T) {
 				web.Name, web.InstanceOf, web.InstanceOn = "service:web@CNODE1", "service:web", "CNODE1"
 				db.Name, db.InstanceOf, db.InstanceOn = "service:web@CNODE2", "service:web", "CNODE2"
 			}
-			p, good := Judge(f), tc.level == api.LevelGood
+			p, good := Judge(f), tc.level == finding.Good
 			text := p.Text(View{Now: now})
 			started, _ := p.Reached("web=started")
 			row := p.Services[slices.IndexFunc(p.Services, func(g ServiceRow) bool { return g.Name == "web" })]
@@ -71,7 +72,7 @@ func TestServing_OneAlert(t *testing.T) {
 	type sent struct {
 		step    int
 		kind    api.EventKind
-		problem api.ProblemKind
+		problem finding.Kind
 	}
 	var got []sent
 	f, failing := well(), api.ServiceHealth{State: api.HealthFailing}

@@ -7,12 +7,13 @@ import (
 	"fmt"
 
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // The kinds of problems that keep a node from reporting its state. Their object is that node.
 const (
-	KindDaemonHangs api.ProblemKind = "daemon-hangs"
-	KindRingStalled api.ProblemKind = "ring-stalled"
+	KindDaemonHangs finding.Kind = "daemon-hangs"
+	KindRingStalled finding.Kind = "ring-stalled"
 )
 
 func restartRemedy(daemon, node string) string {
@@ -21,8 +22,8 @@ func restartRemedy(daemon, node string) string {
 }
 
 // Hangs is the problem of a daemon whose main loop does not answer on its own node.
-func Hangs(daemon api.Daemon, node string) api.Problem {
-	return api.Problem{Level: api.LevelBad, Kind: KindDaemonHangs, Object: node,
+func Hangs(daemon api.Daemon, node string) finding.Finding {
+	return finding.Finding{Level: finding.Bad, Kind: KindDaemonHangs, Object: node,
 		Text: fmt.Sprintf("%s on %s does not answer", daemon, node), Remedy: restartRemedy(string(daemon), node)}
 }
 
@@ -36,15 +37,15 @@ func (f Facts) noAnswer(daemon api.Daemon, err error) (why, remedy string) {
 }
 
 // OldReport is the problem of a node whose fenced no longer repeats its report.
-func OldReport(node string, age api.Age) api.Problem {
-	return api.Problem{Level: age.Level(), Kind: KindDaemonHangs, Object: node,
+func OldReport(node string, age api.Age) finding.Finding {
+	return finding.Finding{Level: age.Level(), Kind: KindDaemonHangs, Object: node,
 		Text:   "fenced on " + node + " has stopped reporting, so the state of that node is unknown",
 		Remedy: restartRemedy("fenced", node)}
 }
 
 // RingStalled is the problem of a node whose own report does not come back.
-func RingStalled(node string, age api.Age) api.Problem {
-	return api.Problem{Level: age.Level(), Kind: KindRingStalled, Object: node,
+func RingStalled(node string, age api.Age) finding.Finding {
+	return finding.Finding{Level: age.Level(), Kind: KindRingStalled, Object: node,
 		Text:   "corosync is not delivering messages on " + node + ", so the state of the cluster is unknown",
 		Remedy: "a node may just have failed; if this persists, check the network and its MTU, and corosync's log"}
 }

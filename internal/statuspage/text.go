@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // View holds the options for printing a page.
@@ -23,17 +24,17 @@ type View struct {
 }
 
 // paint colours a text by its level.
-func (v View) paint(l api.Level, text string) string {
-	if !v.Colour || l == api.LevelGood {
+func (v View) paint(l finding.Level, text string) string {
+	if !v.Colour || l == finding.Good {
 		return text
 	}
 	const yellow, boldRed, reset = "\x1b[33m", "\x1b[1;31m", "\x1b[0m"
-	colours := [...]string{api.LevelBusy: yellow, api.LevelBad: boldRed}
+	colours := [...]string{finding.Warning: yellow, finding.Bad: boldRed}
 	return colours[l] + text + reset
 }
 
 // table writes rows below a heading. Each column is as wide as its longest cell, and no line has trailing blanks.
-func (v View) table(b *strings.Builder, heading []string, rows [][]string, level func(row int) api.Level) {
+func (v View) table(b *strings.Builder, heading []string, rows [][]string, level func(row int) finding.Level) {
 	width := make([]int, len(heading))
 	for _, row := range append([][]string{heading}, rows...) {
 		for i, cell := range row {
@@ -79,7 +80,7 @@ func (p *Page) ProblemsText(v View) string {
 // incidents prints a marked line for each incident, and its other problems indented. Each remedy appears once in it.
 func (v View) incidents(all []Incident) string {
 	var b strings.Builder
-	marks := [...]string{api.LevelGood: "  ", api.LevelBusy: "- ", api.LevelBad: "! "}
+	marks := [...]string{finding.Good: "  ", finding.Warning: "- ", finding.Bad: "! "}
 	for _, x := range all {
 		head := x.Cause
 		head.Text = x.Headline
@@ -102,7 +103,7 @@ func (v View) incidents(all []Incident) string {
 	return b.String()
 }
 
-func (v View) problem(x api.Problem) string {
+func (v View) problem(x finding.Finding) string {
 	if ago := v.ago(x.Since); ago != "-" {
 		return x.Line() + " (for " + ago + ")"
 	}
@@ -232,7 +233,7 @@ func (p *Page) Text(v View) string {
 			}
 			rows[i] = []string{name, n.State, n.Fencing, services}
 		}
-		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) api.Level {
+		v.table(&b, []string{"NODE", "STATE", "FENCE DOMAIN", "SERVICES"}, rows, func(i int) finding.Level {
 			return p.Nodes[i].Level
 		})
 		lines := slices.Concat(p.Losses(), p.SystemLosses(), p.RaceLines(), p.NeverRanLines(), p.DrillLines(v),
@@ -245,7 +246,7 @@ func (p *Page) Text(v View) string {
 			rows[i] = []string{g.Name, strings.Join(append([]string{g.State}, g.Flags...), ", "),
 				cmp.Or(strings.Join(g.Nodes(), ","), "-"), v.ago(g.Since), g.remarks()}
 		}
-		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) api.Level {
+		v.table(&b, []string{"SERVICE", "STATE", "NODE", "SINCE", "WHY"}, rows, func(i int) finding.Level {
 			return p.Services[i].Level
 		})
 	}
@@ -262,7 +263,7 @@ var states = []api.ServiceState{api.ServiceStopped, api.ServiceStarting, api.Ser
 func (p *Page) Reached(want string) (reached, known bool) {
 	switch want {
 	case "good":
-		return p.Level == api.LevelGood, true
+		return p.Level == finding.Good, true
 	case "quorate":
 		return p.Quorate, true
 	}

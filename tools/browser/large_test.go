@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/applets/ricci/client"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
@@ -91,13 +91,13 @@ func (l *large) writeHistory() {
 	add(time.Minute, status.Mark{Kind: status.Configured, Version: 1,
 		Text: "ann changed the configuration to version 1", Why: "haobox service set mail1"})
 	for range 9 {
-		add(3*time.Minute, status.Mark{Node: l.nodes[1], Service: "mail1", Kind: "recovering", Level: api.LevelBad,
+		add(3*time.Minute, status.Mark{Node: l.nodes[1], Service: "mail1", Kind: "recovering", Level: finding.Bad,
 			Text: "mail1 recovering on " + l.nodes[1], Why: "the status check of unit postfix failed"})
 		add(time.Second, status.Mark{Node: l.nodes[1], Service: "mail1", Kind: "started",
 			Text: "mail1 started on " + l.nodes[1], Why: "its recovery policy is restart"})
 	}
 	lost := l.nodes[3]
-	add(time.Minute, status.Mark{Node: lost, Kind: status.Lost, Level: api.LevelBad,
+	add(time.Minute, status.Mark{Node: lost, Kind: status.Lost, Level: finding.Bad,
 		Text: "Token lost: " + lost + " stopped answering", Why: "it crashed, hung or was cut off"})
 	add(2*time.Second, status.Mark{Node: lost, Kind: status.Fenced, Text: lost + " was fenced"})
 	for i, s := range l.healthy.Services {
@@ -119,24 +119,24 @@ func (l *large) say(change func(*status.Status)) {
 
 func (l *large) loseNode(s *status.Status) {
 	lost := l.nodes[3]
-	s.Votes, s.Level, s.CanLose = s.Votes-1, api.LevelBad, nil
-	s.Nodes[3] = statuspage.Node{Name: lost, State: "offline", Fencing: "victim", Level: api.LevelBad}
-	s.Problems = []api.Problem{{Level: api.LevelBad, Text: lost + " has failed and could not be fenced"}}
+	s.Votes, s.Level, s.CanLose = s.Votes-1, finding.Bad, nil
+	s.Nodes[3] = statuspage.Node{Name: lost, State: "offline", Fencing: "victim", Level: finding.Bad}
+	s.Problems = []finding.Finding{{Level: finding.Bad, Text: lost + " has failed and could not be fenced"}}
 	for i, v := range s.Services {
 		if v.Node == lost {
-			s.Services[i].Level, s.Services[i].Waits = api.LevelBad, "waits until its node is fenced"
+			s.Services[i].Level, s.Services[i].Waits = finding.Bad, "waits until its node is fenced"
 		}
 	}
 }
 
 func (l *large) loseQuorum(s *status.Status) {
-	s.Votes, s.Level, s.CanLose, s.Quorate = s.Quorum-2, api.LevelBad, nil, false
-	s.Problems = []api.Problem{{Level: api.LevelBad, Text: "the cluster has no quorum, so no service runs"}}
+	s.Votes, s.Level, s.CanLose, s.Quorate = s.Quorum-2, finding.Bad, nil, false
+	s.Problems = []finding.Finding{{Level: finding.Bad, Text: "the cluster has no quorum, so no service runs"}}
 	for i := s.Votes; i < len(s.Nodes); i++ {
-		s.Nodes[i] = statuspage.Node{Name: l.nodes[i], State: "offline", Level: api.LevelBad}
+		s.Nodes[i] = statuspage.Node{Name: l.nodes[i], State: "offline", Level: finding.Bad}
 	}
 	for i, v := range s.Services {
-		s.Services[i] = statuspage.ServiceRow{Name: v.Name, State: "stopped", Level: api.LevelBad}
+		s.Services[i] = statuspage.ServiceRow{Name: v.Name, State: "stopped", Level: finding.Bad}
 	}
 }
 

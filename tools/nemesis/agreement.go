@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 const (
@@ -82,7 +83,7 @@ func (c *cluster) badge() (string, error) {
 
 // An alert is a problem of which the pager has heard the beginning, and not the end.
 type alert struct {
-	api.Problem
+	finding.Finding
 	// sender is the node that has sent it, and run is the output of rgmanagerRun there.
 	sender, run string
 }
@@ -92,22 +93,22 @@ func openAlerts(log string) (open []alert) {
 	for line := range strings.Lines(log) {
 		var e struct {
 			Kind    api.EventKind
-			Problem api.Problem
+			Problem finding.Finding
 		}
 		fields := strings.SplitN(line, " ", 3) // The pager writes the sender, its run, and the event as JSON.
 		readable := len(fields) == 3 && json.Unmarshal([]byte(fields[2]), &e) == nil
 		if !readable || e.Problem.Kind == "" {
 			continue
 		}
-		open = slices.DeleteFunc(open, func(a alert) bool { return sameProblem(a.Problem, e.Problem) })
+		open = slices.DeleteFunc(open, func(a alert) bool { return sameProblem(a.Finding, e.Problem) })
 		if e.Kind == api.EventProblemBegan {
-			open = append(open, alert{Problem: e.Problem, sender: fields[0], run: fields[1]})
+			open = append(open, alert{Finding: e.Problem, sender: fields[0], run: fields[1]})
 		}
 	}
 	return open
 }
 
-func sameProblem(a, b api.Problem) bool { return a.Kind == b.Kind && a.Object == b.Object }
+func sameProblem(a, b finding.Finding) bool { return a.Kind == b.Kind && a.Object == b.Object }
 
 // verdicts are what each part says at one time.
 type verdicts struct {
@@ -122,7 +123,7 @@ type verdicts struct {
 
 // disagreement names two parts that say different things, or returns nil.
 func (v verdicts) disagreement() error {
-	bad := v.page.Level == api.LevelBad
+	bad := v.page.Level == finding.Bad
 	switch {
 	case v.statusFails != bad:
 		return fmt.Errorf("status fails: %v, but its level is bad: %v", v.statusFails, bad)
@@ -132,13 +133,13 @@ func (v verdicts) disagreement() error {
 		return fmt.Errorf("status fails: %v, but luci's badge is %s", v.statusFails, v.badge)
 	}
 	for _, a := range v.alerts {
-		if !slices.ContainsFunc(v.page.Problems, func(x api.Problem) bool { return sameProblem(x, a.Problem) }) {
+		if !slices.ContainsFunc(v.page.Problems, func(x finding.Finding) bool { return sameProblem(x, a.Finding) }) {
 			return fmt.Errorf("an alert is open that status does not list: %s", a.Text)
 		}
 	}
 	for _, x := range v.page.Problems {
-		due := x.Level == api.LevelBad && !statuspage.HasOwnAlert(x.Kind) && v.page.Quorate
-		if due && !slices.ContainsFunc(v.alerts, func(a alert) bool { return sameProblem(x, a.Problem) }) {
+		due := x.Level == finding.Bad && !statuspage.HasOwnAlert(x.Kind) && v.page.Quorate
+		if due && !slices.ContainsFunc(v.alerts, func(a alert) bool { return sameProblem(x, a.Finding) }) {
 			return fmt.Errorf("no alert is open for this problem: %s", x.Text)
 		}
 	}
@@ -156,11 +157,11 @@ func (v verdicts) badgeAgrees() bool {
 	case "":
 		return true
 	case "good":
-		return v.page.Level == api.LevelGood
+		return v.page.Level == finding.Good
 	case "bad":
-		return v.page.Level == api.LevelBad
+		return v.page.Level == finding.Bad
 	}
-	return v.page.Level != api.LevelBad
+	return v.page.Level != finding.Bad
 }
 
 // collectVerdicts asks all parts, through a member.
@@ -181,7 +182,8 @@ func (r *round) collectVerdicts(node string) (v verdicts, err error) {
 	// reports their end.
 	v.alerts = slices.DeleteFunc(openAlerts(r.lab.read("shared/alerts")), func(a alert) bool {
 		run, _ := r.lab.ask(a.sender, toolLimit, rgmanagerRun)
-		listed := slices.ContainsFunc(v.page.Problems, func(x api.Problem) bool { return sameProblem(x, a.Problem) })
+		same := func(x finding.Finding) bool { return sameProblem(x, a.Finding) }
+		listed := slices.ContainsFunc(v.page.Problems, same)
 		return !listed && strings.TrimSpace(run) != a.run
 	})
 	owners := r.served()

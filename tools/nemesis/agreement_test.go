@@ -4,16 +4,16 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 func TestVerdicts_Disagreement(t *testing.T) {
 	t.Parallel()
 	const began = `n1 7 {"kind":"problem-began","problem":{"kind":"node-not-ready","object":"n2"}}` + "\n"
 	red := func(v *verdicts) {
-		v.page.Level, v.statusFails, v.doctorFails, v.badge = api.LevelBad, true, true, "bad"
-		v.page.Problems = []api.Problem{{Level: api.LevelBad, Kind: statuspage.KindNotReady, Object: "n2"}}
+		v.page.Level, v.statusFails, v.doctorFails, v.badge = finding.Bad, true, true, "bad"
+		v.page.Problems = []finding.Finding{{Level: finding.Bad, Kind: statuspage.KindNotReady, Object: "n2"}}
 		v.alerts = openAlerts(began)
 	}
 	for i, c := range []struct {

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -33,7 +33,7 @@ func (t *validateCmd) validate(c *cli.Context, doc *xmldoc.Document) error {
 		Resolve: localnode.Resolver(c.Context, t.env, doc),
 	})
 	for _, i := range report.Issues {
-		if i.Severity == severity.Problem || !c.Bool("quiet") {
+		if i.Severity == finding.Bad || !c.Bool("quiet") {
 			fmt.Fprintln(t.env.Stderr, i.Legacy()) // Scripts expect the wording of xmllint.
 		}
 	}

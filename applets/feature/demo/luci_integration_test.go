@@ -32,6 +32,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
@@ -133,7 +134,7 @@ func (n *watched) runs(service, on string) func() bool {
 	}
 }
 
-func (n *watched) good() bool { return n.status.Load().Level == api.LevelGood }
+func (n *watched) good() bool { return n.status.Load().Level == finding.Good }
 
 func (v visit) crash() {
 	n := v.node(11)
@@ -178,7 +179,7 @@ func (v visit) crash() {
 
 func (v visit) maintenance() {
 	n := v.node(21)
-	if s := n.status.Load(); s.Level != api.LevelBusy || !slices.Equal(s.Standby, []string{"BILLING2"}) ||
+	if s := n.status.Load(); s.Level != finding.Warning || !slices.Equal(s.Standby, []string{"BILLING2"}) ||
 		s.Votes != 2 || s.Node != "BILLING1" {
 		v.Errorf("the status: %+v", s)
 	}
@@ -261,7 +262,7 @@ func (v visit) create() {
 	v.check(err)
 	v.until("both nodes are members of the fence domain", func() bool {
 		s := one.status.Load()
-		other := slices.ContainsFunc(s.Problems, func(p api.Problem) bool {
+		other := slices.ContainsFunc(s.Problems, func(p finding.Finding) bool {
 			return p.Kind != statuspage.KindFencingMissing
 		})
 		return !other && len(s.Nodes) == 2 &&

@@ -87,7 +87,7 @@ func TestCheckGuest(t *testing.T) {
 		a, b := wellDefined(t, "a", "m1"), wellDefined(t, "b", "m2")
 		change(&a, &b)
 		f := checkGuest([]domain{a, b}, marks{uuid: "a-id"}, "a", true)
-		if len(f) != 1 || !strings.HasPrefix(string(f[0].Verdict)+" "+f[0].Text, want) {
+		if len(f) != 1 || !strings.HasPrefix(f[0].Level.Verdict()+" "+f[0].Text, want) {
 			t.Errorf("got %v, want %s", f, want)
 		}
 	}

@@ -15,8 +15,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/conf/secrets"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/nss"
 	"github.com/haobox/haobox/platform/systemd"
@@ -223,16 +222,14 @@ func openInstance(env platform.Env, m agents.Machine, name string, params []agen
 }
 
 // diagnose words the result of Examine for "haobox doctor".
-func diagnose(ctx context.Context, env platform.Env, m agents.Machine, res *resource.Resource) (found []api.Finding) {
+func diagnose(ctx context.Context, env platform.Env, m agents.Machine, res *resource.Resource) (found finding.List) {
 	faults, err := Examine(ctx, env, m, res.Name(), LoginParams(res))
 	if err != nil {
-		found = append(found, api.Finding{Verdict: severity.Unknown,
-			Text: fmt.Sprintf("cannot check postgres:%s: %v", res.Name(), err)})
+		found.Add(finding.Unknown, fmt.Sprintf("cannot check postgres:%s: %v", res.Name(), err), "")
 	}
 	for _, fault := range faults {
-		found = append(found, api.Finding{Verdict: severity.Problem,
-			Text: "postgres:" + res.Name() + ": " + fault,
-			Fix:  `see postgres.sh(8); to repair the role, repeat "haobox service add" on the primary`})
+		found.Add(finding.Bad, "postgres:"+res.Name()+": "+fault,
+			`see postgres.sh(8); to repair the role, repeat "haobox service add" on the primary`)
 	}
 	return found
 }

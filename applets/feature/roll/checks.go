@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/verify"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // maxLag is how many bytes a standby may lack and still count as having caught up. It is one segment of PostgreSQL's
@@ -29,8 +30,8 @@ type snapshot struct {
 
 // harmless reports whether a roll may go on despite a kind of problem, because the problem does not affect how the
 // cluster survives the loss of a node. For example, updating haobox causes KindProgramReplaced until the reboot.
-func harmless(kind api.ProblemKind) bool {
-	return slices.Contains([]api.ProblemKind{
+func harmless(kind finding.Kind) bool {
+	return slices.Contains([]finding.Kind{
 		statuspage.KindProgramReplaced, statuspage.KindRolling, statuspage.KindRollStopped, statuspage.KindNodeStandby,
 		statuspage.KindDrillFailed, statuspage.KindEventsOff, statuspage.KindAlertMissing,
 		statuspage.KindAlertUndelivered, statuspage.KindSettingsDiffer, statuspage.KindCertificateExpires,
@@ -41,9 +42,9 @@ func harmless(kind api.ProblemKind) bool {
 }
 
 // obstacle returns the worst problem that forbids the next node, or nil.
-func (s snapshot) obstacle() *api.Problem {
+func (s snapshot) obstacle() *finding.Finding {
 	for _, x := range s.page.Problems {
-		if x.Level != api.LevelGood && !harmless(x.Kind) {
+		if x.Level != finding.Good && !harmless(x.Kind) {
 			return &x
 		}
 	}

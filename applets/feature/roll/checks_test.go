@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/conf/whatif"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // wellCluster has db on n1, which is this node, web on n2, and n3 on standby.
@@ -27,9 +28,9 @@ func wellCluster() (snapshot, *Roll) {
 		{Name: "service:pg@n3", InstanceOf: "service:pg", InstanceOn: "n3", State: api.ServiceStopped},
 		{Name: "service:pg@n1", InstanceOf: "service:pg", InstanceOn: "n1", State: api.ServiceStarted, Owner: 1},
 	}}
-	page := &statuspage.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []api.Problem{
-		{Level: api.LevelBad, Kind: statuspage.KindProgramReplaced},
-		{Level: api.LevelGood, Kind: statuspage.KindLinkDown},
+	page := &statuspage.Page{Complete: true, CanLose: []string{"n1", "n2", "n3"}, Problems: []finding.Finding{
+		{Level: finding.Bad, Kind: statuspage.KindProgramReplaced},
+		{Level: finding.Good, Kind: statuspage.KindLinkDown},
 	}}
 	return snapshot{st, page}, &Roll{
 		Services: []Service{{Name: "service:db"}, {Name: "service:web"}, {}}, Instances: []string{"service:pg"},
@@ -45,7 +46,7 @@ func TestChecks(t *testing.T) {
 			data.Followers = append(data.Followers, resource.Follower{Node: "n2", Lag: lag, Backlog: backlog})
 		}
 	}
-	problem := func(level api.Level) func(snapshot) {
+	problem := func(level finding.Level) func(snapshot) {
 		return func(s snapshot) { s.page.Problems[1].Level, s.page.Problems[1].Text = level, "a link is down" }
 	}
 	for i, c := range []struct {
@@ -53,8 +54,8 @@ func TestChecks(t *testing.T) {
 		want   string
 	}{
 		{func(snapshot) {}, ""},
-		{problem(api.LevelBusy), "not healthy: a link is down"},
-		{problem(api.LevelBad), "not healthy: a link is down"},
+		{problem(finding.Warning), "not healthy: a link is down"},
+		{problem(finding.Bad), "not healthy: a link is down"},
 		{func(s snapshot) { web(s).Health.State = api.HealthPassing }, ""},
 		{func(s snapshot) { web(s).Health.State = api.HealthPending }, "; web has not answered yet on n2"},
 		{func(s snapshot) { web(s).Health.State, web(s).Health.Peer = api.HealthPassing, api.HealthFailing },

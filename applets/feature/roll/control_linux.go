@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
 )
@@ -304,7 +305,7 @@ func prepare(ctx context.Context, env platform.Env, q Request, r *Roll) (Plan, e
 // awaitHealthy waits briefly until the cluster is healthy. It fails at once for a serious problem, and for a state
 // that an operator has set, because waiting would end neither.
 func awaitHealthy(ctx context.Context, env platform.Env) (s snapshot, err error) {
-	setByOperator := []api.ProblemKind{statuspage.KindServiceFrozen, statuspage.KindLocked, statuspage.KindMaintenance}
+	setByOperator := []finding.Kind{statuspage.KindServiceFrozen, statuspage.KindLocked, statuspage.KindMaintenance}
 	err = retry(ctx, env.Clock, briefLimit, func() (err error) {
 		s, err = takeSnapshot(ctx, env)
 		if err != nil {
@@ -315,7 +316,7 @@ func awaitHealthy(ctx context.Context, env platform.Env) (s snapshot, err error)
 		if problem == nil {
 			return err
 		}
-		if problem.Level == api.LevelBad || slices.Contains(setByOperator, problem.Kind) {
+		if problem.Level == finding.Bad || slices.Contains(setByOperator, problem.Kind) {
 			return fatal{err}
 		}
 		return err

@@ -21,7 +21,7 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 )
@@ -196,7 +196,7 @@ func (t tool) readConfig(c *cli.Context) (sim.Config, error) {
 		return cfg, cmdline.Fail("haobox config simulate: %s: %v", file, err)
 	}
 	report := config.Validate(doc, config.Options{Rules: cfg.Rules})
-	i := slices.IndexFunc(report.Issues, func(issue config.Issue) bool { return issue.Severity == severity.Problem })
+	i := slices.IndexFunc(report.Issues, func(issue config.Issue) bool { return issue.Severity == finding.Bad })
 	if i >= 0 {
 		fmt.Fprintf(t.env.Stderr, "haobox config simulate: the daemons would refuse this file: "+
 			"%v (\"haobox config check\" lists all errors)\n", report.Issues[i])

@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/machineid"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -30,12 +30,12 @@ func (Driver) Checks() []driver.Check {
 
 // examineGuest checks that this machine is set up as a z/VM guest should be. On another machine, it only checks that
 // no fence device needs a guest.
-func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f finding.List, _ error) {
 	guest := machineid.Read(env.FS).ZVMGuest()
 	if guest == "" {
 		needsIUCV := func(d config.FenceDevice) bool { return path.Base(d.Agent) == zvm.IUCV } // IUCV is fence_zvm.
 		if n.Conf != nil && slices.ContainsFunc(n.Conf.FenceDevices, needsIUCV) {
-			f.Add(severity.Problem, "fence_zvm needs IUCV, and this machine is not a z/VM guest",
+			f.Add(finding.Bad, "fence_zvm needs IUCV, and this machine is not a z/VM guest",
 				"use fence_zvmip, which reaches z/VM over TCP")
 		}
 		return f, nil
@@ -46,24 +46,23 @@ func examineGuest(ctx context.Context, env platform.Env, n driver.Node) (f drive
 		if err == nil {
 			conn.Close()
 		} else {
-			f.Add(severity.Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+
+			f.Add(finding.Warning, "z/VM's SMAPI server cannot be reached over IUCV, as fence_zvm would: "+
 				err.Error(), "")
 		}
 	}
 	if _, err := env.FS.Stat("/dev/vmcp"); err != nil {
 		// Safe, which f.Add cannot set, says that Fix is a command that disturbs nothing.
-		f = append(f, driver.Finding{Verdict: severity.Warning, Safe: true,
-			Text: "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
-			Fix:  "modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf"})
+		f.AddSafe(finding.Warning, "there is no /dev/vmcp: vmcp cannot ask z/VM anything from here",
+			"modprobe vmcp && echo vmcp >/etc/modules-load.d/vmcp.conf")
 	}
 	if stopsOnPanic(env.FS) {
-		f.Add(severity.Warning, "after a kernel panic this guest stays logged on, so without z/VM's events the "+
+		f.Add(finding.Warning, "after a kernel panic this guest stays logged on, so without z/VM's events the "+
 			"failover waits for the token timeout",
 			`if you do not need a dump, have it log off: ON_PANIC=vmcmd and VMCMD_1="LOGOFF" for dumpconf(8); `+
 				"a watchdog then logs it off too, instead of halting or rebooting it")
 	}
 	if f == nil {
-		f.Add(severity.OK, "guest "+guest, "")
+		f.Add(finding.Good, "guest "+guest, "")
 	}
 	return f, nil
 }

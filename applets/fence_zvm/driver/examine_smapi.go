@@ -18,8 +18,8 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -108,7 +108,7 @@ func acceptsConnection(ctx context.Context, member *smapi.Client) bool {
 }
 
 // examineDirectory checks how long z/VM's directory manager takes to answer.
-func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (driver.Findings, error) {
+func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (finding.List, error) {
 	client, _, _ := FirstClient(ctx, env, n.Conf) // After an error, client is nil.
 	if client == nil {
 		return nil, nil // There is no z/VM device, or the check "fencing" reports its invalid options.
@@ -126,19 +126,19 @@ func examineDirectory(ctx context.Context, env platform.Env, n driver.Node) (dri
 	return checkDirectoryDelay(env.Clock.Now().Sub(begin)), nil
 }
 
-func checkDirectoryDelay(took time.Duration) (f driver.Findings) {
+func checkDirectoryDelay(took time.Duration) (f finding.List) {
 	if took > maxDirectoryDelay {
-		f.Add(severity.Warning, fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask "+
+		f.Add(finding.Warning, fmt.Sprintf("z/VM's directory manager took %v to answer, and fencing may have to ask "+
 			"it whether a guest exists", phrase.Duration(took.Round(time.Second))),
 			"have DirMaint sleep 10 seconds instead of 2 minutes")
 	} else {
-		f.Add(severity.OK, "z/VM's directory manager answers", "")
+		f.Add(finding.Good, "z/VM's directory manager answers", "")
 	}
 	return f
 }
 
 // examineSSI asks each z/VM fence device about its SSI cluster, once for each list of addresses.
-func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, err error) {
+func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f finding.List, err error) {
 	var asked, summaries []string
 	for use := range deviceUses(n.Conf) {
 		addresses, _, _ := use.agent.Names(env, use.input) // If the options are invalid, Access fails too.
@@ -162,14 +162,14 @@ func examineSSI(ctx context.Context, env platform.Env, n driver.Node) (f driver.
 		}
 	}
 	if f == nil && summaries != nil { // All is well, so one line is enough.
-		f.Add(severity.OK, summaries[0], "")
+		f.Add(finding.Good, summaries[0], "")
 	}
 	return f, ctx.Err()
 }
 
 // checkTopology returns what is wrong with the SSI cluster of a fence device. s.Gap is why the device cannot prove
 // that a guest is off, or nil. s.Forbidden says that its user may not call SSI_Query.
-func checkTopology(device string, s zvm.Topology) (f driver.Findings) {
+func checkTopology(device string, s zvm.Topology) (f finding.List) {
 	lacksAddresses := len(s.SSI.Members) > s.Addresses
 	// The fix is chosen apart from the finding, because a gap may be due to any of these causes.
 	fix := "see fence_zvmip(8), SSI clusters"
@@ -183,18 +183,16 @@ func checkTopology(device string, s zvm.Topology) (f driver.Findings) {
 	}
 	switch subject := "fence device " + device; {
 	case s.Gap != nil:
-		f.Add(severity.Problem, subject+
+		f.Add(finding.Bad, subject+
 			" cannot fence a node that is logged off or runs on a member that it does not "+
 			"reach: "+s.Gap.Error(), fix)
 	case s.Forbidden:
-		f.Add(severity.Warning, subject+" may not call SSI_Query, so it cannot tell when a member is shut down", fix)
+		f.Add(finding.Warning, subject+" may not call SSI_Query, so it cannot tell when a member is shut down", fix)
 	case lacksAddresses:
-		f.Add(severity.Warning, subject+" works only while the members without an address stay down: "+
+		f.Add(finding.Warning, subject+" works only while the members without an address stay down: "+
 			s.SSI.Summary(), fix)
 	case len(s.SSI.Away()) > 0:
-		for _, x := range selfcheck.MemberDown(device, s.SSI.Summary()) {
-			f.Add(severity.Warning, x.Text, x.Remedy)
-		}
+		f.AddAs(finding.Warning, selfcheck.MemberDown(device, s.SSI.Summary())...)
 	}
 	return f
 }

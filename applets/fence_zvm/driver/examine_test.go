@@ -15,14 +15,15 @@ import (
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // expectFinding wants one finding, which matches a pattern as "VERDICT TEXT -> FIX".
-func expectFinding(t *testing.T, f driver.Findings, want string) {
+func expectFinding(t *testing.T, f finding.List, want string) {
 	t.Helper()
 	if len(f) != 1 ||
-		!regexp.MustCompile(want).MatchString(fmt.Sprint(f[0].Verdict, " ", f[0].Text, " -> ", f[0].Fix)) {
+		!regexp.MustCompile(want).MatchString(fmt.Sprint(f[0].Level.Verdict(), " ", f[0].Text, " -> ", f[0].Remedy)) {
 		t.Errorf("got %v, want %s", f, want)
 	}
 }

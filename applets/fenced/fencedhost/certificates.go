@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/fenced/fencing"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // inspectEvery is how often each node connects to the fence devices without a login. inspectAgain takes its place
@@ -60,7 +60,7 @@ func (w *certificateWatch) store(found []selfcheck.Certificate) {
 }
 
 // certificateProblems returns the problems with the certificates, for this node's report. Any goroutine may call it.
-func (h *daemonHost) certificateProblems() []api.Problem {
+func (h *daemonHost) certificateProblems() []finding.Finding {
 	return selfcheck.Certificates(h.Now(), h.certificates.all())
 }
 
@@ -77,7 +77,7 @@ func (h *daemonHost) inspectDevices() {
 		if problems != nil || slices.ContainsFunc(found, unreached) {
 			pause = inspectAgain
 		}
-		invalid := slices.ContainsFunc(problems, func(x api.Problem) bool {
+		invalid := slices.ContainsFunc(problems, func(x finding.Finding) bool {
 			return x.Kind == statuspage.KindCertificateInvalid
 		})
 		if invalid != wasInvalid {

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/keystore"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/rpc"
 )
 
@@ -128,7 +129,7 @@ func (h *daemonHost) domainNodes(conf *config.Config) (names []string) {
 }
 
 // keyProblems returns why others than the nodes know the key. A key from the cluster's name has a remark anyway.
-func (h *daemonHost) keyProblems() []api.Problem {
+func (h *daemonHost) keyProblems() []finding.Finding {
 	if err := h.key.failure.Load(); err != nil {
 		return selfcheck.KeyNotReplaced(h.engine.Local().Name, *err)
 	}

@@ -34,6 +34,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/systemd"
@@ -106,7 +107,7 @@ type daemonHost struct {
 
 	// obstacles are the problems that keep nodes out of the fence domain. Any goroutine may read it. It is nil before
 	// the first change.
-	obstacles atomic.Pointer[[]api.Problem]
+	obstacles atomic.Pointer[[]finding.Finding]
 
 	// turns are the logins at fence devices that wait for the core's permission, by ID.
 	turns map[int]chan<- fencing.MayLogin
@@ -182,7 +183,7 @@ func Start(ctx context.Context, d *daemon.Daemon, o Options) error {
 	h.watchIdentity()
 	go h.inspectDevices()
 	go h.watchPaths()
-	d.ReportOnNode(h.engine, h.watchedDevices, func() []api.Problem {
+	d.ReportOnNode(h.engine, h.watchedDevices, func() []finding.Finding {
 		return slices.Concat(h.joinProblems(), h.checkSecrets(), h.keyProblems())
 	})
 	d.OnReload(func(c *config.Config) {
@@ -341,8 +342,8 @@ func (h *daemonHost) Changed() {
 
 // joinProblems returns what keeps nodes out of the fence domain, and the problems of certificates. Any goroutine may
 // call it.
-func (h *daemonHost) joinProblems() []api.Problem {
-	obstacles := cmp.Or(h.obstacles.Load(), new([]api.Problem)) // It is empty before the first change.
+func (h *daemonHost) joinProblems() []finding.Finding {
+	obstacles := cmp.Or(h.obstacles.Load(), new([]finding.Finding)) // It is empty before the first change.
 	return slices.Concat(*obstacles, h.identity.problems(), h.certificateProblems())
 }
 

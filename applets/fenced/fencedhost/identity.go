@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
@@ -132,7 +133,7 @@ func (w *identityWatch) request() {
 }
 
 // problems returns the problem to report if this is the wrong machine. watchIdentity must have been called before.
-func (w *identityWatch) problems() []api.Problem {
+func (w *identityWatch) problems() []finding.Finding {
 	_, node := w.node()
 	v := w.verdict.Load()
 	return statuspage.WrongMachine(node, v.Fault, v.Remedy)

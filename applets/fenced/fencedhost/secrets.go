@@ -33,6 +33,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -65,7 +66,7 @@ type secretSync struct {
 	mu sync.Mutex
 	// seen is the result of secretsDigest after the last exchange, and problems is what that could not repair.
 	seen     string
-	problems []api.Problem
+	problems []finding.Finding
 	// edits are the files that a person has changed on this node, and that the last exchange has not adopted.
 	edits []selfcheck.Edit
 	// values has a hash of each value that this daemon has last seen. It is nil at first.
@@ -253,7 +254,7 @@ func (h *daemonHost) pendingEdits(
 }
 
 // secretProblems returns what is wrong after an exchange. damage is set if another attempt may help.
-func (h *daemonHost) secretProblems(inventory secrets.Inventory) (problems []api.Problem, damage error) {
+func (h *daemonHost) secretProblems(inventory secrets.Inventory) (problems []finding.Finding, damage error) {
 	node := h.engine.Local().Name
 	if faults := h.keystore().LastingFaults(h.ctx); faults != nil {
 		problems, damage = selfcheck.SecretDamaged(node, faults[0].Text, faults[0].Remedy), errors.New(faults[0].Text)
@@ -275,7 +276,7 @@ func (h *daemonHost) secretsDigest() string {
 // checkSecrets returns the problems of keys and secrets for this node's report: what the last exchange could neither
 // repair nor adopt, and the files that were overwritten. It also removes an expired staged key, and requests an
 // exchange if something has changed since the last one.
-func (h *daemonHost) checkSecrets() []api.Problem {
+func (h *daemonHost) checkSecrets() []finding.Finding {
 	h.expireStagedKey()
 	node, now := h.engine.Local().Name, h.secretsDigest()
 	var restored []selfcheck.Restored

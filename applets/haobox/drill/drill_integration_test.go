@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 const twoNodes = `<cluster name="c" config_version="1">
@@ -105,7 +106,7 @@ func (m *machine) proofs(t *testing.T, want string) {
 			return err
 		}
 		got := outcomes(page.Drills)
-		if got != want || (page.Level == api.LevelBad) != strings.Contains(want, "false") {
+		if got != want || (page.Level == finding.Bad) != strings.Contains(want, "false") {
 			return fmt.Errorf("%s has %q, want %q: %v", m.Name, got, want, page.Problems)
 		}
 		return nil

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/shell"
@@ -153,13 +154,13 @@ func chooseService(st *api.Status, name string) (string, error) {
 // obstacle returns the worst problem that forbids a step, or nil. Three kinds do not count: an earlier drill that
 // failed, because only a new drill clears that; a certificate that is about to expire; and a lack of redundancy,
 // because each step checks the nodes that it needs.
-func obstacle(p *statuspage.Page) *api.Problem {
-	harmless := []api.ProblemKind{
+func obstacle(p *statuspage.Page) *finding.Finding {
+	harmless := []finding.Kind{
 		statuspage.KindDrillFailed, statuspage.KindCertificateExpires, statuspage.KindNoRedundancy,
 		statuspage.KindDiskFull,
 	}
 	for _, x := range p.Problems {
-		if x.Level != api.LevelGood && !slices.Contains(harmless, x.Kind) {
+		if x.Level != finding.Good && !slices.Contains(harmless, x.Kind) {
 			return &x
 		}
 	}
@@ -170,7 +171,7 @@ func obstacle(p *statuspage.Page) *api.Problem {
 // themselves, and fails at once after a serious problem, or one that only an administrator can end.
 func (d *drill) awaitHealthy(ctx context.Context) (p *statuspage.Page, err error) {
 	const thorough = true
-	setByOperator := []api.ProblemKind{statuspage.KindNodeStandby, statuspage.KindServiceFrozen, statuspage.KindLocked}
+	setByOperator := []finding.Kind{statuspage.KindNodeStandby, statuspage.KindServiceFrozen, statuspage.KindLocked}
 	// await repeats the check until it returns true. An error beside false is returned only when the time is up.
 	err = d.await(ctx, min(settleLimit, d.Limit), func() (bool, error) {
 		if p, err = status.Page(ctx, d.env, thorough); err != nil {
@@ -180,7 +181,7 @@ func (d *drill) awaitHealthy(ctx context.Context) (p *statuspage.Page, err error
 		if x == nil {
 			return true, nil
 		}
-		lasting := x.Level == api.LevelBad || slices.Contains(setByOperator, x.Kind)
+		lasting := x.Level == finding.Bad || slices.Contains(setByOperator, x.Kind)
 		return lasting, fmt.Errorf("the cluster is not healthy: %s", x.Line())
 	})
 	return p, err

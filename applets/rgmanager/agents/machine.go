@@ -5,6 +5,7 @@ import (
 
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -63,7 +64,7 @@ type Kind struct {
 	// error says why the resource could not start on this node. For a file system, it also returns the UUID.
 	Examine func(context.Context, Examination) (uuid string, err error)
 	// Diagnose returns what "haobox doctor" reports about a resource that may be running on this node. It may be nil.
-	Diagnose func(context.Context, platform.Env, Machine, *resource.Resource) []api.Finding
+	Diagnose func(context.Context, platform.Env, Machine, *resource.Resource) finding.List
 	// Guarded lists the data that the agent guards on this node. It may be nil.
 	Guarded func(platform.FS) []Guarded
 }

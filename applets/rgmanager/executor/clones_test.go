@@ -80,7 +80,7 @@ func (p *play) doClones(w []string) bool {
 		status := api.Status{Quorate: true, Services: p.any().Core().Report().Services}
 		for _, row := range statuspage.Judge(statuspage.Facts{Status: &status}).Services {
 			if row.Remedy != "" {
-				fmt.Fprintf(&p.out, "    %s (%v): %s\n", row.Name, row.Level, row.Remedy)
+				fmt.Fprintf(&p.out, "    %s (%v): %s\n", row.Name, row.Level.Grade(), row.Remedy)
 			}
 		}
 	case "observe":

@@ -9,7 +9,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // TestQuery: a question reaches each node once, an answer only the node that asked, and the state stays as it is.
@@ -21,7 +20,7 @@ func TestQuery(t *testing.T) {
 	own, other := question, question
 	own.From = 1
 	other.From = 2
-	other.Findings = []api.Finding{{Verdict: severity.Problem, Text: "it runs", Fix: "stop it"}}
+	other.Findings = []api.AnswerItem{{Verdict: "problem", Text: "it runs", Fix: "stop it"}}
 	r.send(1, question)
 	r.send(1, own)
 	r.send(2, other)

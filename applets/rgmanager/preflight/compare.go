@@ -19,7 +19,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // Comparison is a question for the inventories of some applications. A node with release 0.3.0 returns none.
@@ -59,14 +59,14 @@ func (c Change) compareNodes(ctx context.Context, old, now *resource.Set, ask As
 		for _, a := range batch {
 			if remarks := services[a.Service].Remarks(now.ByID(a.Service).AcceptedDifferences()); remarks != nil {
 				text, remedy := api.DescribeDifferences(a.Service, remarks)
-				r.findings = append(r.findings, api.Finding{Verdict: severity.Warning, Text: text, Fix: remedy})
+				r.findings.Add(finding.Warning, text, remedy)
 			}
 		}
 	}
 	return nil
 }
 
-func isUnknown(f api.Finding) bool { return f.Verdict == severity.Unknown }
+func isUnknown(f finding.Finding) bool { return f.Level == finding.Unknown }
 
 // covers reports whether an application asks nothing of any node that the old one has not asked already.
 func covers(old, now inventory.Application) bool {
@@ -110,7 +110,7 @@ const inventoryRounds = 3
 // takeInventories returns the inventories by service, and what the nodes lack.
 func (c Change) takeInventories(
 	ctx context.Context, all []inventory.Application, points []string, ask Ask,
-) (services map[string]inventorydiff.Nodes, found []api.Finding, err error) {
+) (services map[string]inventorydiff.Nodes, found []finding.Finding, err error) {
 	var asked []inventory.Request
 	for range inventoryRounds {
 		var next []inventory.Request
@@ -132,22 +132,19 @@ func (c Change) takeInventories(
 	return services, found, nil
 }
 
-// splitAnswers separates the inventories from the other findings.
-func splitAnswers(answers map[string][]api.Finding) (services map[string]inventorydiff.Nodes, found []api.Finding) {
+// splitAnswers separates the inventories from the findings.
+func splitAnswers(answers map[string]api.NodeAnswer) (services map[string]inventorydiff.Nodes, found finding.List) {
 	services = map[string]inventorydiff.Nodes{}
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
-		for _, f := range answers[node] {
-			f.Node = node
-			if f.Verdict != api.VerdictInventory {
-				found = append(found, f)
+		for _, f := range answers[node].Findings {
+			f.Object = node
+			found = append(found, f)
+		}
+		for _, x := range answers[node].Inventories {
+			if services[x.Service] == nil {
+				services[x.Service] = inventorydiff.Nodes{}
 			}
-			if f.Inventory == nil { // It is another finding, or version 8 of the protocol has dropped the inventory.
-				continue
-			}
-			if services[f.Inventory.Service] == nil {
-				services[f.Inventory.Service] = inventorydiff.Nodes{}
-			}
-			services[f.Inventory.Service][node] = *f.Inventory
+			services[x.Service][node] = x
 		}
 	}
 	return services, found
@@ -168,9 +165,8 @@ func (c Change) reference(nodes inventorydiff.Nodes) inventory.Reference {
 	return inventory.Reference{Node: node, Owners: nodes[node].DataOwners, Files: inventory.NamedFiles(nodes[node])}
 }
 
-// answerComparison takes the inventories on this node. They come first, because an answer has limited room.
-func (n Node) answerComparison(ctx context.Context, q *Comparison) []api.Finding {
-	var inventories, found []api.Finding
+// answerComparison takes the inventories on this node.
+func (n Node) answerComparison(ctx context.Context, q *Comparison) (a api.NodeAnswer) {
 	collector := inventory.NewCollector(n.Node, n.Packages)
 	collector.Begin(n.Secret, q.Points)
 	for _, r := range q.Requests {
@@ -180,18 +176,16 @@ func (n Node) answerComparison(ctx context.Context, q *Comparison) []api.Finding
 		r.Data = inventory.DataUnknown // The shared disk may or may not be mounted here.
 		result, err := collector.Take(ctx, r)
 		if err != nil {
-			text := fmt.Sprintf("%s was not compared on %s: %v", r.Service, n.Name, err)
-			found = append(found, api.Finding{Verdict: severity.Warning, Text: text})
+			a.Findings.Add(finding.Warning, fmt.Sprintf("%s was not compared on %s: %v", r.Service, n.Name, err), "")
 			continue
 		}
 		if r.Reference.Node != "" { // From now on, only that node speaks for the data.
 			result.Inventory.Running = r.Reference.Node == n.Name
 		}
-		inventories = append(inventories, api.Finding{Verdict: api.VerdictInventory, Inventory: &result.Inventory})
+		a.Inventories = append(a.Inventories, result.Inventory)
 		for _, x := range result.Lacks {
-			text := fmt.Sprintf("%s cannot start on %s: %s", x.Resource, n.Name, x.Text)
-			found = append(found, api.Finding{Verdict: severity.Problem, Text: text})
+			a.Findings.Add(finding.Bad, fmt.Sprintf("%s cannot start on %s: %s", x.Resource, n.Name, x.Text), "")
 		}
 	}
-	return append(inventories, found...)
+	return a
 }

@@ -20,7 +20,7 @@ func TestChange_WhichChangesAreCompared(t *testing.T) {
 	} {
 		c := Change{Old: confWith(t, `<service name="a">`+unit), New: confWith(t, services), Rules: resource.Builtin()}
 		compared := false
-		ask := func(_ context.Context, q Question) (map[string][]api.Finding, error) {
+		ask := func(_ context.Context, q Question) (map[string]api.NodeAnswer, error) {
 			compared = compared || q.Comparison != nil
 			return nil, nil
 		}

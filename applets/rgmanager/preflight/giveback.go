@@ -18,7 +18,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/rivals"
 	"github.com/haobox/haobox/applets/rgmanager/unitguard"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // takeoverPath holds the last takeover of this node. It is in /run, like the record of the change itself.
@@ -91,11 +91,11 @@ func (n Node) runningUnits(ctx context.Context, r takenResource, current []rival
 }
 
 // giveBack undoes this node's takeover for a version. It leaves out the units that the configuration in force has.
-func (n Node) giveBack(ctx context.Context, version int) (found []api.Finding) {
+func (n Node) giveBack(ctx context.Context, version int) (found []finding.Finding) {
 	t, err := n.readTakeover(version)
 	if err != nil {
-		return []api.Finding{{
-			Verdict: severity.Unknown, Fix: "start them by hand",
+		return []finding.Finding{{
+			Level: finding.Unknown, Remedy: "start them by hand",
 			Text: fmt.Sprintf("cannot tell which units were taken over on %s: %v", n.Name, err),
 		}}
 	}
@@ -104,8 +104,8 @@ func (n Node) giveBack(ctx context.Context, version int) (found []api.Finding) {
 	}
 	current := rivals.Claims(n.Current, n.Name)
 	if err := n.Unguard(ctx, unitguard.UntilBoot, current); err != nil {
-		return []api.Finding{{
-			Verdict: severity.Problem, Fix: "a boot ends them",
+		return []finding.Finding{{
+			Level: finding.Bad, Remedy: "a boot ends them",
 			Text: fmt.Sprintf("cannot remove the guards of the units on %s: %v", n.Name, err),
 		}}
 	}
@@ -121,8 +121,8 @@ func (n Node) giveBack(ctx context.Context, version int) (found []api.Finding) {
 }
 
 // restoreUnits starts the units of a resource, and then checks that they are as they were. It returns a finding for
-// each unit that it had to start. The verdict "step" marks one that reports a success.
-func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rivals.Claim) (found []api.Finding) {
+// each unit that it had to start. One that reports a success is a step.
+func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rivals.Claim) (found []finding.Finding) {
 	running, err := n.runningUnits(ctx, r, current)
 	toStart := without(r.Stopped, running)
 	var failure error
@@ -136,11 +136,11 @@ func (n Node) restoreUnits(ctx context.Context, r takenResource, current []rival
 		why = strings.ReplaceAll(failure.Error(), "\n", "; ")
 	}
 	for _, unit := range toStart {
-		f := api.Finding{Verdict: step, Text: fmt.Sprintf("started %s on %s again", unit, n.Name)}
+		f := finding.Finding{Kind: api.KindStep, Text: fmt.Sprintf("started %s on %s again", unit, n.Name)}
 		if !slices.Contains(running, unit) {
-			f = api.Finding{
-				Verdict: severity.Problem, Text: fmt.Sprintf("cannot start %s on %s again: %s", unit, n.Name, why),
-				Fix: fmt.Sprintf(`run "systemctl start %s" there`, unit),
+			f = finding.Finding{
+				Level: finding.Bad, Text: fmt.Sprintf("cannot start %s on %s again: %s", unit, n.Name, why),
+				Remedy: fmt.Sprintf(`run "systemctl start %s" there`, unit),
 			}
 		}
 		found = append(found, f)

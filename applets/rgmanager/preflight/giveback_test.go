@@ -93,8 +93,8 @@ func TestNode_GivesUnitsBack(t *testing.T) {
 			}
 			n.Current = confWith(t, c.inForce).Set(resource.Builtin())
 			var got []string
-			for _, f := range slices.Concat(n.Answer(t.Context(), Question{GiveBack: true, Version: c.version}),
-				n.Answer(t.Context(), Question{GiveBack: true, Version: c.version})) {
+			q := Question{GiveBack: true, Version: c.version}
+			for _, f := range slices.Concat(n.Answer(t.Context(), q).Findings, n.Answer(t.Context(), q).Findings) {
 				got = append(got, f.Text)
 			}
 			if diff := cmp.Diff(c.want, got); diff != "" || unit != c.after {

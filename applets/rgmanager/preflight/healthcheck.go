@@ -21,9 +21,9 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -38,7 +38,7 @@ const (
 
 // TryHealthChecks carries Question.HealthChecks to another member. They may hold secrets, and their commands run as
 // root, so they do not go through corosync, whose key may be public.
-var TryHealthChecks = rpc.Operation[api.HealthTrials, []api.Finding]{
+var TryHealthChecks = rpc.Operation[api.HealthTrials, []api.AnswerItem]{
 	Name: "member.healthchecks", Summary: "Try the health checks of a new configuration on this node.",
 	Permission: access.Root, Limit: checkLimit + rpc.ReplyMargin,
 }
@@ -115,7 +115,7 @@ func (c Change) trials(old, now *resource.Set) (all []trial) {
 
 // checksOfOneNode finds the new URLs that name a node, although their service may run on another one. Such a check
 // passes today, and fails after a failover.
-func (c Change) checksOfOneNode(old, now *resource.Set) (found []api.Finding) {
+func (c Change) checksOfOneNode(old, now *resource.Set) (found []finding.Finding) {
 	for _, top := range now.Tree {
 		text, was := top.HealthCheck().URL, old.ByID(top.ID())
 		u, err := resource.ParseHealthURL(text)
@@ -126,8 +126,8 @@ func (c Change) checksOfOneNode(old, now *resource.Set) (found []api.Finding) {
 		}
 		for _, n := range c.New.Nodes {
 			if n.Name != u.Hostname() && now.Allows(top, n.Name) {
-				found = append(found, api.Finding{
-					Verdict: severity.Problem, Fix: "leave the host out of the URL, or use localhost",
+				found = append(found, finding.Finding{
+					Level: finding.Bad, Remedy: "leave the host out of the URL, or use localhost",
 					Text: fmt.Sprintf("the health check of %s would connect to %s even while the service is running "+
 						"on %s", top.ID(), u.Hostname(), n.Name),
 				})
@@ -179,14 +179,14 @@ func (c Change) tryHealthChecks(ctx context.Context, trials []trial, ask Ask, r 
 }
 
 // answerHealthChecks runs the trials in text, which is JSON, on this node, all at the same time.
-func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []api.Finding) {
+func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []finding.Finding) {
 	var trials []trial
 	if json.Unmarshal(text, &trials) != nil {
 		return n.unknown(errors.New("it cannot read the health checks; update haobox on all nodes"))
 	}
-	results := make([]chan []api.Finding, len(trials))
+	results := make([]chan []finding.Finding, len(trials))
 	for i, t := range trials {
-		results[i] = make(chan []api.Finding, 1)
+		results[i] = make(chan []finding.Finding, 1)
 		go func() { results[i] <- n.tryHealthCheck(ctx, t) }()
 	}
 	for _, result := range results {
@@ -202,10 +202,10 @@ func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []api.
 
 // tryHealthCheck runs one trial on this node, and returns nil if it finds nothing wrong. Unless the question is known
 // to be neither forged nor replayed (n.Authentic), it runs no command and does not quote the service's answer.
-func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
+func (n Node) tryHealthCheck(ctx context.Context, t trial) []finding.Finding {
 	if why := n.missingFile(t); why != "" && slices.Contains(t.Nodes, n.Name) {
-		return []api.Finding{{
-			Verdict: severity.Problem, Fix: "install it there, or correct the check",
+		return []finding.Finding{{
+			Level: finding.Bad, Remedy: "install it there, or correct the check",
 			Text: fmt.Sprintf("the health check of %s cannot run on %s: %s", t.Service, n.Name, why),
 		}}
 	}
@@ -213,8 +213,8 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 		return nil
 	}
 	if t.Check.Command != "" && !n.Authentic {
-		return []api.Finding{{
-			Verdict: severity.Warning, Fix: `create a key with "haobox security key"`,
+		return []finding.Finding{{
+			Level: finding.Warning, Remedy: `create a key with "haobox security key"`,
 			Text: fmt.Sprintf("the health check of %s was not tested in advance on %s, "+
 				"because the request to run its command could be forged", t.Service, n.Name),
 		}}
@@ -237,15 +237,15 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []api.Finding {
 	if result.Outcome == healthcheck.Unknown {
 		return n.unknown(fmt.Errorf("the health check of %s: %s", t.Service, result.Text))
 	}
-	f := api.Finding{
-		Verdict: severity.Problem,
-		Text:    fmt.Sprintf("the health check of %s fails on %s: %s", t.Service, n.Name, result.Text),
-		Fix:     "correct or remove the check, or use --force if the service itself is at fault",
+	f := finding.Finding{
+		Level:  finding.Bad,
+		Text:   fmt.Sprintf("the health check of %s fails on %s: %s", t.Service, n.Name, result.Text),
+		Remedy: "correct or remove the check, or use --force if the service itself is at fault",
 	}
 	if n.Authentic {
-		f.Fix = api.WithAnswer(f.Fix, n.Mask(result.Output))
+		f.Remedy = api.WithAnswer(f.Remedy, n.Mask(result.Output))
 	}
-	return []api.Finding{f}
+	return []finding.Finding{f}
 }
 
 // missingFile says why the program or the CA file of a check is of no use on this node. It returns "" if the file is

@@ -13,8 +13,8 @@ import (
 
 // tryChange returns the problems of a change to a service that runs on n2.
 func tryChange(t *testing.T, old, now string, authentic bool) string {
-	ask := func(ctx context.Context, q Question) (map[string][]api.Finding, error) {
-		answers := map[string][]api.Finding{"n1": nil, "n2": nil}
+	ask := func(ctx context.Context, q Question) (map[string]api.NodeAnswer, error) {
+		answers := map[string]api.NodeAnswer{"n1": {}, "n2": {}}
 		for name := range answers {
 			n := watchedNode(t, "", machine{})
 			n.Name, n.Env.Runner, n.Authentic = name, host.Env().Runner, authentic

@@ -19,8 +19,8 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -92,14 +92,14 @@ type examinedResource struct {
 }
 
 // Answer checks the services of a question on this node, takes their units over, or gives them back.
-func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
+func (n Node) Answer(ctx context.Context, q Question) api.NodeAnswer {
 	ctx, cancel := context.WithTimeout(ctx, q.Limit())
 	defer cancel()
 	if q.GiveBack {
-		return n.giveBack(ctx, q.Version)
+		return api.NodeAnswer{Findings: n.giveBack(ctx, q.Version)}
 	}
 	if q.HealthChecks != nil {
-		return n.answerHealthChecks(ctx, q.HealthChecks)
+		return api.NodeAnswer{Findings: n.answerHealthChecks(ctx, q.HealthChecks)}
 	}
 	if q.Comparison != nil {
 		return n.answerComparison(ctx, q.Comparison)
@@ -108,21 +108,21 @@ func (n Node) Answer(ctx context.Context, q Question) []api.Finding {
 }
 
 // answerForServices checks the services of a question that this node may run, or takes their units over.
-func (n Node) answerForServices(ctx context.Context, q Question) []api.Finding {
+func (n Node) answerForServices(ctx context.Context, q Question) api.NodeAnswer {
 	var candidates []candidate
 	var claims []rivals.Claim
-	var found []api.Finding
+	var found []finding.Finding
 	for _, s := range q.Services {
 		if !slices.Contains(s.Nodes, n.Name) {
 			continue
 		}
 		doc, err := xmldoc.Parse("the request", []byte(s.XML))
 		if err != nil {
-			return n.unknown(err)
+			return api.NodeAnswer{Findings: n.unknown(err)}
 		}
 		set := resource.Load(n.Rules.Clone(), doc.Root)
 		if len(set.Tree) == 0 {
-			return n.unknown(errors.New("rgmanager lacks a resource agent"))
+			return api.NodeAnswer{Findings: n.unknown(errors.New("rgmanager lacks a resource agent"))}
 		}
 		// The set has a tree, so the document has an <rm> with the service in it.
 		found = append(found, n.unknownTypes(doc.Root.Child("rm").Elements()[0])...)
@@ -133,22 +133,23 @@ func (n Node) answerForServices(ctx context.Context, q Question) []api.Finding {
 		})...)
 	}
 	if q.TakeOver { // An earlier question has asked for the checks.
-		return n.answerForUnits(ctx, claims, q)
+		return api.NodeAnswer{Findings: n.answerForUnits(ctx, claims, q)}
 	}
 	found = append(found, n.answerForUnits(ctx, claims, q)...)
-	found = append(found, n.checkCandidates(ctx, candidates, n.held(q.Replaced))...)
+	a := n.checkCandidates(ctx, candidates, n.held(q.Replaced))
 	if ctx.Err() != nil {
-		return n.unknown(fmt.Errorf("it takes more than %v", phrase.Duration(q.Limit())))
+		return api.NodeAnswer{Findings: n.unknown(fmt.Errorf("it takes more than %v", phrase.Duration(q.Limit())))}
 	}
-	return problemsFirst(found)
+	a.Findings = problemsFirst(append(found, a.Findings...))
+	return a
 }
 
 // unknownTypes reports the elements of a service for which rgmanager has no agent. The resource tree leaves them out.
-func (n Node) unknownTypes(service *xmldoc.Element) (found []api.Finding) {
+func (n Node) unknownTypes(service *xmldoc.Element) (found []finding.Finding) {
 	service.Walk(func(e *xmldoc.Element) {
 		if e.Name != resource.HealthCheckElement && n.Rules.Find(e.Name) == nil {
-			found = append(found, api.Finding{
-				Verdict: severity.Problem, Fix: "install it, and restart haobox-rgmanager there",
+			found = append(found, finding.Finding{
+				Level: finding.Bad, Remedy: "install it, and restart haobox-rgmanager there",
 				Text: fmt.Sprintf("rgmanager on %s has no agent for <%s>", n.Name, e.Name),
 			})
 		}
@@ -157,27 +158,36 @@ func (n Node) unknownTypes(service *xmldoc.Element) (found []api.Finding) {
 }
 
 // checkCandidates checks the new resources of all services in parallel. held is the result of Node.held.
-func (n Node) checkCandidates(ctx context.Context, candidates []candidate, held []string) []api.Finding {
-	results := make([][]api.Finding, len(candidates))
+func (n Node) checkCandidates(ctx context.Context, candidates []candidate, held []string) (a api.NodeAnswer) {
+	alwaysRun := func(_ check, run func() string) string { return run() }
+	results := make([][]outcome, len(candidates))
 	var all sync.WaitGroup
 	for i, c := range candidates {
 		c.prepare(held, nil)
-		all.Go(func() { results[i] = n.checkNewResources(ctx, c) })
+		all.Go(func() { results[i] = n.examine(ctx, c, alwaysRun) })
 	}
 	all.Wait()
-	return slices.Concat(results...)
+	for _, x := range slices.Concat(results...) {
+		if x.why != "" {
+			a.Findings.Add(finding.Bad, fmt.Sprintf("%s cannot start on %s: %s", x.resource.ID(), n.Name, x.why), "")
+		} else {
+			device := x.resource.Resource.Value("device")
+			a.FileSystems = append(a.FileSystems, api.FileSystem{Device: device, UUID: x.uuid})
+		}
+	}
+	return a
 }
 
 // problemsFirst moves the problems to the front. An answer has room for only so many findings, and must lose none of
 // its problems.
-func problemsFirst(found []api.Finding) []api.Finding {
-	isProblem := func(f api.Finding) bool { return f.Verdict == severity.Problem }
-	problems := slices.DeleteFunc(slices.Clone(found), func(f api.Finding) bool { return !isProblem(f) })
+func problemsFirst(found []finding.Finding) []finding.Finding {
+	isProblem := func(f finding.Finding) bool { return f.Level == finding.Bad }
+	problems := slices.DeleteFunc(slices.Clone(found), func(f finding.Finding) bool { return !isProblem(f) })
 	return append(problems, slices.DeleteFunc(found, isProblem)...)
 }
 
-func (n Node) unknown(err error) []api.Finding {
-	return []api.Finding{{Verdict: severity.Unknown, Text: fmt.Sprintf("cannot check on %s: %v", n.Name, err)}}
+func (n Node) unknown(err error) []finding.Finding {
+	return []finding.Finding{{Level: finding.Unknown, Text: fmt.Sprintf("cannot check on %s: %v", n.Name, err)}}
 }
 
 // freshResources returns the IDs of the resources of a service that this node does not have in that form now.
@@ -201,21 +211,6 @@ func (n Node) held(services []string) (held []string) {
 		}
 	}
 	return held
-}
-
-// checkNewResources checks the new resources of a service.
-func (n Node) checkNewResources(ctx context.Context, c candidate) (found []api.Finding) {
-	alwaysRun := func(_ check, run func() string) string { return run() }
-	for _, x := range n.examine(ctx, c, alwaysRun) {
-		// An outcome without a fault names the file system on a device. The asking node compares those of all nodes.
-		f := api.Finding{Verdict: api.VerdictFileSystem, Text: x.resource.Resource.Value("device"), UUID: x.uuid}
-		if x.why != "" {
-			text := fmt.Sprintf("%s cannot start on %s: %s", x.resource.ID(), n.Name, x.why)
-			f = api.Finding{Verdict: severity.Problem, Text: text}
-		}
-		found = append(found, f)
-	}
-	return found
 }
 
 // check is one of the two checks of a resource: its agent's validate-all, or catalog.Examine.

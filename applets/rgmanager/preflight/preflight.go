@@ -18,16 +18,12 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
 // batchSize is how many services one question has. Our choice: the findings of all fit into one answer.
 const batchSize = 16
-
-// step is the verdict of a finding that is not a fault, but describes a step of the takeover: stopping a unit. Like
-// api.VerdictFileSystem, it exists only between the nodes of a preflight.
-const step severity.Level = "step"
 
 // Question is what the members are asked.
 type Question struct {
@@ -57,8 +53,8 @@ type Service struct {
 	Masked []string `json:"masked,omitempty"`
 }
 
-// Ask puts a question to all members. It returns their findings by the names of the nodes.
-type Ask func(ctx context.Context, q Question) (map[string][]api.Finding, error)
+// Ask puts a question to all members. It returns their answers by the names of the nodes.
+type Ask func(ctx context.Context, q Question) (map[string]api.NodeAnswer, error)
 
 // Change is a new configuration beside the one in force.
 type Change struct {
@@ -217,7 +213,7 @@ func usersOf(set *resource.Set) map[string][]string {
 }
 
 // conflicts returns what a service would share with another one.
-func conflicts(top *resource.Node, users map[string][]string) (found []api.Finding) {
+func conflicts(top *resource.Node, users map[string][]string) (found finding.List) {
 	top.All(func(n *resource.Node) {
 		// Services may share a group that a lock manager guards, if each has its own volume. A resource that is
 		// referenced several times is shared on purpose.
@@ -227,52 +223,48 @@ func conflicts(top *resource.Node, users map[string][]string) (found []api.Findi
 		what := possession(n)
 		i := slices.IndexFunc(users[what], func(id string) bool { return id != top.ID() })
 		if i >= 0 {
-			found = append(found, api.Finding{
-				Verdict: severity.Problem, Text: fmt.Sprintf("%s already belongs to %s", what, users[what][i]),
-				Fix: "choose another for " + top.ID(),
-			})
+			found.Add(finding.Bad, fmt.Sprintf("%s already belongs to %s", what, users[what][i]),
+				"choose another for "+top.ID())
 		}
 	})
 	return found
 }
 
 // report collects the findings of all nodes.
-type report struct{ findings []api.Finding }
+type report struct{ findings finding.List }
 
 func (r *report) hasProblem() bool {
-	return slices.ContainsFunc(r.findings, func(f api.Finding) bool { return f.Verdict == severity.Problem })
+	return slices.ContainsFunc(r.findings, func(f finding.Finding) bool { return f.Level == finding.Bad })
 }
 
-// add takes the answers to a question, and reports whether a node has something to take over. A finding with
-// api.VerdictFileSystem is not a fault: it has a device as its text, and the UUID that the node sees there. It leads
-// to a problem only if two nodes see different UUIDs.
-func (r *report) add(q Question, answers map[string][]api.Finding) (steps bool) {
-	first := map[string]api.Finding{} // by file system
+// add takes the answers to a question, and reports whether a node has something to take over.
+func (r *report) add(q Question, answers map[string]api.NodeAnswer) (steps bool) {
+	type sighting struct{ node, uuid string }
+	first := map[string]sighting{} // by device
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
-		for _, f := range answers[node] {
-			f.Node = node
-			steps = steps || f.Verdict == step
-			other, seen := first[f.Text]
-			switch {
-			case f.Verdict != api.VerdictFileSystem:
-				r.findings = append(r.findings, f)
-			case !seen:
-				first[f.Text] = f
-			case other.UUID != f.UUID:
-				r.findings = append(r.findings, api.Finding{
-					Verdict: severity.Problem, Fix: "name a disk that all nodes share, by LABEL= or UUID=",
-					Text: fmt.Sprintf("%s is not the same file system on %s and %s", f.Text, other.Node, node),
-				})
+		for _, f := range answers[node].Findings {
+			f.Object = node
+			steps = steps || f.Kind == api.KindStep
+			r.findings = append(r.findings, f)
+		}
+		for _, x := range answers[node].FileSystems {
+			other, seen := first[x.Device]
+			if !seen {
+				first[x.Device] = sighting{node, x.UUID}
+			} else if other.uuid != x.UUID {
+				r.findings.Add(finding.Bad,
+					fmt.Sprintf("%s is not the same file system on %s and %s", x.Device, other.node, node),
+					"name a disk that all nodes share, by LABEL= or UUID=")
 			}
 		}
 	}
 	for _, s := range q.Services {
 		for _, node := range s.Nodes {
 			if _, asked := answers[node]; !asked {
-				r.findings = append(r.findings, api.Finding{
-					Verdict: severity.Warning, Node: node,
-					Text: "nothing was checked or stopped on " + node + ": rgmanager is not running there",
-					Fix:  `check "haobox status" when it is back`,
+				r.findings = append(r.findings, finding.Finding{
+					Level: finding.Warning, Object: node,
+					Text:   "nothing was checked or stopped on " + node + ": rgmanager is not running there",
+					Remedy: `check "haobox status" when it is back`,
 				})
 			}
 		}
@@ -289,28 +281,25 @@ func (r *report) result(force bool) (out api.PreflightResult) {
 	// The name of the node is replaced by a placeholder, so that the same text from several nodes becomes one line. In
 	// the end, the placeholder is replaced by the names of all those nodes.
 	const here = " on \x00"
-	var lines []api.Finding
-	nodes := map[api.Finding][]string{}
+	var lines []finding.Finding
+	nodes := map[finding.Finding][]string{}
 	for _, f := range r.findings {
-		line := api.Finding{Verdict: f.Verdict, Text: f.Text}
-		if f.Fix != "" {
-			line.Text += "; " + f.Fix
-		}
-		if f.Node != "" {
-			line.Text = strings.ReplaceAll(line.Text, " on "+f.Node, here)
+		line := finding.Finding{Level: f.Level, Kind: f.Kind, Text: f.Line()}
+		if f.Object != "" {
+			line.Text = strings.ReplaceAll(line.Text, " on "+f.Object, here)
 		}
 		if nodes[line] == nil {
 			lines = append(lines, line)
 		}
-		if !slices.Contains(nodes[line], f.Node) {
-			nodes[line] = append(nodes[line], f.Node)
+		if !slices.Contains(nodes[line], f.Object) {
+			nodes[line] = append(nodes[line], f.Object)
 		}
 	}
 	for _, line := range lines {
 		list := &out.Problems
-		if line.Verdict == step {
+		if line.Kind == api.KindStep {
 			list = &out.Steps
-		} else if line.Verdict == severity.Warning || force {
+		} else if line.Level == finding.Warning || force {
 			list = &out.Warnings
 		}
 		*list = append(*list, strings.ReplaceAll(line.Text, here, " on "+strings.Join(nodes[line], ", ")))

@@ -10,7 +10,6 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
 )
 
 func confWith(t *testing.T, services string) *config.Config {
@@ -27,12 +26,12 @@ func TestChange_Run(t *testing.T) {
 	t.Parallel()
 	const added = `<service name="new"><netfs name="f" host="h" export="/e" mountpoint="/m" ` +
 		`options="password=S3CRET"/></service>`
-	type answers = map[string][]api.Finding
-	stop := func(node string) api.Finding { return api.Finding{Verdict: step, Text: "stop u on " + node} }
-	disk := func(uuid string) api.Finding {
-		return api.Finding{Verdict: api.VerdictFileSystem, Text: "/dev/a", UUID: uuid}
+	type answers = map[string][]api.AnswerItem
+	stop := func(node string) api.AnswerItem { return api.AnswerItem{Verdict: "step", Text: "stop u on " + node} }
+	disk := func(uuid string) api.AnswerItem {
+		return api.AnswerItem{Verdict: "identity", Text: "/dev/a", UUID: uuid}
 	}
-	silent := api.Finding{Verdict: severity.Unknown, Text: "no answer"}
+	silent := api.AnswerItem{Verdict: "unknown", Text: "no answer"}
 	for name, c := range map[string]struct {
 		services string
 		answers  answers
@@ -74,12 +73,16 @@ func TestChange_Run(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			asked := ""
-			ask := func(_ context.Context, q Question) (answers, error) {
+			ask := func(_ context.Context, q Question) (map[string]api.NodeAnswer, error) {
 				asked += map[bool]string{false: "c", true: "t"}[q.TakeOver]
 				if len(q.Services) != 1 || strings.Contains(q.Services[0].XML, "S3CRET") {
 					t.Errorf("the question has too much: %+v", q)
 				}
-				return c.answers, nil
+				got := map[string]api.NodeAnswer{}
+				for node, items := range c.answers {
+					got[node] = api.AnswerOf(items)
+				}
+				return got, nil
 			}
 			change := Change{Old: confWith(t, ""), New: confWith(t, c.services), Rules: resource.Builtin()}
 			got, err := change.Run(t.Context(), api.PreflightRequest{TakeOver: true, Force: c.force}, ask)

@@ -224,7 +224,7 @@ func (w *Watch) checkUnits(ctx context.Context) (found []api.Shortfall) {
 		for _, service := range c.Services {
 			if isMissing && wanted(service) {
 				found = append(found, api.Shortfall{
-					Service: service, Resource: c.Resource, Text: strings.TrimSuffix(f.Text+"; "+f.Fix, "; "),
+					Service: service, Resource: c.Resource, Text: strings.TrimSuffix(f.Text+"; "+f.Remedy, "; "),
 				})
 			}
 		}

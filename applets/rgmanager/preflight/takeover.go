@@ -11,12 +11,12 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/rivals"
 	"github.com/haobox/haobox/applets/rgmanager/unitguard"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
 // answerForUnits returns the rivals of the claims, and the steps that end them. A takeover does those steps.
-func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Question) []api.Finding {
+func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Question) []finding.Finding {
 	if len(claims) == 0 {
 		return nil
 	}
@@ -26,8 +26,8 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 		return n.unknown(err)
 	}
 	if i := slices.IndexFunc(running, rivals.IsVital); i >= 0 {
-		return []api.Finding{{
-			Verdict: severity.Problem, Fix: "choose another unit",
+		return []finding.Finding{{
+			Level: finding.Bad, Remedy: "choose another unit",
 			Text: fmt.Sprintf("%s is needed on %s at all times, so no service can manage it", running[i], n.Name),
 		}}
 	}
@@ -36,15 +36,14 @@ func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Quest
 		found = nil // The check before the takeover has reported the rivals.
 		format = "stopped %s on %s; from now on it starts only where its service runs"
 		if err := n.takeOverUnits(ctx, q.Version, running, claims, current); err != nil {
-			return []api.Finding{{
-				Verdict: severity.Problem, Text: fmt.Sprintf("take over the units on %s: %v", n.Name, err),
-				Fix: "stop them by hand, and repeat the command",
+			return []finding.Finding{{
+				Level: finding.Bad, Text: fmt.Sprintf("take over the units on %s: %v", n.Name, err),
+				Remedy: "stop them by hand, and repeat the command",
 			}}
 		}
 	}
-	// The verdict step marks a finding that is not a fault, but a step of the takeover.
 	for _, unit := range running {
-		found = append(found, api.Finding{Verdict: step, Text: fmt.Sprintf(format, unit, n.Name)})
+		found = append(found, finding.Finding{Kind: api.KindStep, Text: fmt.Sprintf(format, unit, n.Name)})
 	}
 	return found
 }

@@ -143,7 +143,7 @@ func healthMetrics(page *unixhttp.Metrics, p *statuspage.Page) {
 	}
 	page.Family("haobox_health",
 		"Severity of the worst problem: 0 none, 1 temporary or intended, 2 needs an administrator.").
-		Sample(int(p.Level))
+		Sample(p.Level.Grade())
 	page.Family("haobox_problem_since_seconds", "When a problem began, in Unix seconds. haobox status has its remedy.")
 	seen := map[[2]string]bool{}
 	for _, x := range p.Problems {

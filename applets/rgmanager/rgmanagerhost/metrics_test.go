@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/internal/util/metricstest"
 	"github.com/haobox/haobox/internal/util/unixhttp"
@@ -80,10 +81,11 @@ func page() (string, *metrics) {
 				Synchronous: true, Followers: []resource.Follower{{Node: "n2", Lag: 4096, Backlog: 512}},
 			}},
 		}}, 2)
-	maintenance := api.Problem{Level: api.LevelBad, Kind: statuspage.KindMaintenance, Since: at(0)}
-	frozen := api.Problem{Level: api.LevelBusy, Kind: statuspage.KindServiceFrozen, Object: "vm:two", Since: at(0)}
-	healthMetrics(p, &statuspage.Page{Level: api.LevelBad,
-		Problems: []api.Problem{maintenance, maintenance, frozen},
+	maintenance := finding.Finding{Level: finding.Bad, Kind: statuspage.KindMaintenance, Since: at(0)}
+	frozen := finding.Finding{Level: finding.Warning, Kind: statuspage.KindServiceFrozen, Object: "vm:two",
+		Since: at(0)}
+	healthMetrics(p, &statuspage.Page{Level: finding.Bad,
+		Problems: []finding.Finding{maintenance, maintenance, frozen},
 		Promises: []whatif.Answer{{Event: whatif.Event{Kind: whatif.SiteLoss, Name: "A"}, Survives: true}},
 		Systems:  []statuspage.System{{Name: "vm1"}, {Name: "vm2", CannotLose: "X"}},
 		Nodes: []statuspage.Node{{Name: "n1", State: "online", CannotLose: "it is the only member"},

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/haobox/haobox/applets/rgmanager/executor"
 	"github.com/haobox/haobox/applets/rgmanager/preflight"
@@ -20,9 +19,9 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/volume"
@@ -58,7 +57,7 @@ func (h *daemonHost) servePreflight(ctx context.Context, in api.PreflightRequest
 }
 
 // askHealthChecks is askPreflight over the node API.
-func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
+func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) (map[string]api.NodeAnswer, error) {
 	var nodes []string
 	err := h.whenManaging(ctx, func() error {
 		for _, id := range h.Core().QueryTargets() {
@@ -69,27 +68,31 @@ func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) 
 	if err != nil {
 		return nil, err
 	}
-	op, out := preflight.TryHealthChecks, map[string][]api.Finding{}
+	op, out := preflight.TryHealthChecks, map[string]api.NodeAnswer{}
 	local := op.Handle(api.TryHealthChecks.Via(api.NewClient(h.d.Env.FS)))
 	members := peer.Client{Env: h.d.Env, Conf: h.d.Conf(), Local: rpc.Table{local}}
 	for _, r := range peer.CallAll(ctx, members, nodes, op, api.HealthTrials{Checks: q.HealthChecks}) {
-		out[r.Node] = r.Out
+		out[r.Node] = api.AnswerOf(r.Out)
 		if r.Err != nil {
-			out[r.Node] = []api.Finding{{
-				Verdict: severity.Unknown, Text: fmt.Sprintf("cannot test the health checks on %s: %v", r.Node, r.Err),
-			}}
+			out[r.Node] = unknownAnswer(fmt.Sprintf("cannot test the health checks on %s: %v", r.Node, r.Err))
 		}
 	}
 	return out, nil
 }
 
+// unknownAnswer stands for the answer of a node that could not check.
+func unknownAnswer(why string) api.NodeAnswer {
+	return api.NodeAnswer{Findings: finding.List{{Level: finding.Unknown, Text: why}}}
+}
+
 // serveHealthChecks is the other side of askHealthChecks.
-func (h *daemonHost) serveHealthChecks(ctx context.Context, in api.HealthTrials) ([]api.Finding, error) {
+func (h *daemonHost) serveHealthChecks(ctx context.Context, in api.HealthTrials) ([]api.AnswerItem, error) {
 	name, err := askCore(ctx, h, h.Name)
 	if err != nil {
 		return nil, err
 	}
-	return h.answerQuestion(ctx, h.d.Conf(), name, preflight.Question{HealthChecks: in.Checks}, fromNodeAPI), nil
+	q := preflight.Question{HealthChecks: in.Checks}
+	return h.answerQuestion(ctx, h.d.Conf(), name, q, fromNodeAPI).Items(), nil
 }
 
 // trustInGroup says how to treat a question about health checks that has come through the cluster engine. It is
@@ -105,7 +108,7 @@ const fromNodeAPI, mayBeForged = true, false
 // answerQuestion answers a question on this node, outside the loop.
 func (h *daemonHost) answerQuestion(
 	ctx context.Context, conf *config.Config, name string, q preflight.Question, authentic bool,
-) []api.Finding {
+) api.NodeAnswer {
 	node := h.preflightNode(conf, name, &h.runs.runner)
 	if q.HealthChecks != nil {
 		node.Authentic, node.Started, node.Mask = authentic, h.startedHere(), h.maskAnswer
@@ -113,14 +116,17 @@ func (h *daemonHost) answerQuestion(
 	if q.Comparison != nil {
 		node.Packages, node.Secret = &h.readiness.inventory.packages, localnode.Secret(h.d.Env, conf)
 	}
+	var guards []finding.Finding
 	if q.GiveBack { // Nothing can start while the cluster still guards its unit, or the data of PostgreSQL.
-		return slices.Concat(h.releaseGuards(ctx), h.keepGuards(ctx, node.Node), node.Answer(ctx, q))
+		guards = append(h.releaseGuards(ctx), h.keepGuards(ctx, node.Node)...)
 	}
-	return node.Answer(ctx, q)
+	answer := node.Answer(ctx, q)
+	answer.Findings = append(guards, answer.Findings...)
+	return answer
 }
 
-// askPreflight implements preflight.Ask: it puts a question to all members, and returns their findings by node name.
-func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (map[string][]api.Finding, error) {
+// askPreflight implements preflight.Ask: it puts a question to all members, and returns their answers by node name.
+func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (map[string]api.NodeAnswer, error) {
 	if q.HealthChecks != nil && localnode.HasSecret(h.d.Env, h.d.Conf()) {
 		return h.askHealthChecks(ctx, q)
 	}
@@ -131,14 +137,13 @@ func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (ma
 	}
 	limit := q.Limit() + answersLimit
 	nodes, answers, err := h.queryMembers(ctx, string(text), limit) // After an error, nodes is empty.
-	out := map[string][]api.Finding{}
+	out := map[string]api.NodeAnswer{}
 	for _, id := range nodes {
 		found, answered := answers[id]
 		if !answered {
-			found = []api.Finding{{
-				Verdict: severity.Unknown, Fix: `see "haobox status", and repeat the command`,
-				Text: fmt.Sprintf("rgmanager on %s did not answer within %v", h.nodeName(id), phrase.Duration(limit)),
-			}}
+			found.Findings.Add(finding.Unknown,
+				fmt.Sprintf("rgmanager on %s did not answer within %v", h.nodeName(id), phrase.Duration(limit)),
+				`see "haobox status", and repeat the command`)
 		}
 		out[h.nodeName(id)] = found
 	}
@@ -152,9 +157,9 @@ func (h *daemonHost) answerPreflight(query executor.Query) {
 	go func() {
 		var q preflight.Question
 		if err := json.Unmarshal(query.Preflight, &q); err != nil {
-			query.Findings = []api.Finding{{Verdict: severity.Unknown, Text: name + " cannot read the request"}}
+			query.Findings = unknownAnswer(name + " cannot read the request").Items()
 		} else {
-			query.Findings = h.answerGroupQuestion(conf, name, q)
+			query.Findings = h.answerGroupQuestion(conf, name, q).Items()
 		}
 		h.d.Loop.Post(func() { h.sendPreflightAnswer(query, q) })
 	}()
@@ -173,13 +178,13 @@ func (h *daemonHost) sendPreflightAnswer(query executor.Query, q preflight.Quest
 }
 
 // answerGroupQuestion is answerQuestion for a question that has come through the cluster engine.
-func (h *daemonHost) answerGroupQuestion(conf *config.Config, name string, q preflight.Question) []api.Finding {
+func (h *daemonHost) answerGroupQuestion(conf *config.Config, name string, q preflight.Question) api.NodeAnswer {
 	if q.HealthChecks == nil {
 		return h.answerQuestion(h.ctx, conf, name, q, mayBeForged)
 	}
 	accepted, authentic := trustInGroup(h.d.Env, conf)
 	if !accepted { // The text is read on the node that has asked, which would have used the node API with a secret.
-		return []api.Finding{{Verdict: severity.Unknown, Text: name + " has a key that this node lacks"}}
+		return unknownAnswer(name + " has a key that this node lacks")
 	}
 	return h.answerQuestion(h.ctx, conf, name, q, authentic)
 }

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform/testskip"
 )
 
@@ -155,10 +156,10 @@ func stories() []story {
 		return story{name: name, begin: 2, end: 5, fault: only(1, func(n *scraped) { n.set("qdiskd", series, value) }),
 			firing: map[int]string{3: "", 4: "QuorumDiskTrouble cluster=b instance=b1", 5: ""}}
 	}
-	problem := func(level api.Level, kind api.ProblemKind) func(*scraped) {
+	problem := func(level finding.Level, kind finding.Kind) func(*scraped) {
 		return func(n *scraped) {
 			n.health.Level = level
-			n.health.Problems = []api.Problem{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
+			n.health.Problems = []finding.Finding{{Level: level, Kind: kind, Object: "web", Since: time.Unix(1, 0)}}
 		}
 	}
 	instances := func(first, second api.ServiceState) func(*scraped) {
@@ -177,17 +178,17 @@ func stories() []story {
 				"Service lock": "unlocked",
 				states:         "started"}},
 		{name: "a problem needs a person", begin: 2, end: 5,
-			fault:  problem(api.LevelBad, statuspage.KindServicePartial),
+			fault:  problem(finding.Bad, statuspage.KindServicePartial),
 			firing: map[int]string{3: "", 4: "NeedsAttention cluster=b kind=service-partial object=web", 5: ""}},
 		{name: "a service does not serve", begin: 2, fault: func(n *scraped) {
 			n.web().Health.State = api.HealthFailing
-			problem(api.LevelBad, statuspage.KindUnhealthy)(n)
+			problem(finding.Bad, statuspage.KindUnhealthy)(n)
 		}, firing: map[int]string{2: "", 5: "ServiceUnhealthy cluster=b object=web"},
 			shows: map[string]string{states: "not serving"}},
-		{name: "another rule has it", begin: 2, fault: problem(api.LevelBad, statuspage.KindWaitPlace),
+		{name: "another rule has it", begin: 2, fault: problem(finding.Bad, statuspage.KindWaitPlace),
 			firing: map[int]string{5: ""},
 			shows:  map[string]string{"Health": "needs attention", "Problems": "", "Nodes that can be lost": "2"}},
-		{name: "somebody wants it", begin: 2, fault: problem(api.LevelBusy, statuspage.KindServiceFrozen),
+		{name: "somebody wants it", begin: 2, fault: problem(finding.Warning, statuspage.KindServiceFrozen),
 			firing: map[int]string{5: ""}},
 		{name: "no node can be lost",
 			fault: only(1, func(n *scraped) {
@@ -220,7 +221,7 @@ func stories() []story {
 			firing: map[int]string{1: "", 2: "CopiesDown cluster=b copy_of=service:pg"}},
 		{name: "an instance does not start", firing: map[int]string{1: "", 2: "CopyDown cluster=b object=pg@n2"},
 			fault: func(n *scraped) {
-				n.health.Problems = []api.Problem{{Level: api.LevelBad, Kind: statuspage.KindWaitRetry,
+				n.health.Problems = []finding.Finding{{Level: finding.Bad, Kind: statuspage.KindWaitRetry,
 					Object: "pg@n2"}}
 			}},
 		{name: "a primary is alone", firing: map[int]string{1: "", 2: "NoSynchronousStandby" + web},

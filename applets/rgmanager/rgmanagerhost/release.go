@@ -14,8 +14,7 @@ import (
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/catalog"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -69,7 +68,7 @@ func (h *daemonHost) watchGuards(changed <-chan struct{}) {
 
 // releaseGuards releases the data that no service uses, and returns why some are still guarded. It blocks, so it must
 // not be called in the daemon's event loop.
-func (h *daemonHost) releaseGuards(ctx context.Context) (found []api.Finding) {
+func (h *daemonHost) releaseGuards(ctx context.Context) (found []finding.Finding) {
 	for _, guarded := range catalog.Guarded(h.d.Env.FS) {
 		var err error
 		for range platform.Poll(ctx, h.d.Env.Clock, releasePause, releaseLimit) {
@@ -80,7 +79,7 @@ func (h *daemonHost) releaseGuards(ctx context.Context) (found []api.Finding) {
 		}
 		// Missing data are no problem. Their disk may be mounted later, and a later round releases them then.
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			found = append(found, api.Finding{Verdict: severity.Problem, Text: err.Error()})
+			found = append(found, finding.Finding{Level: finding.Bad, Text: err.Error()})
 		}
 	}
 	return found

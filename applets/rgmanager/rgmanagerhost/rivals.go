@@ -14,8 +14,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // A "rival" is anything that would start a resource outside the cluster's control, such as a running systemd unit or
@@ -46,7 +46,7 @@ type queries struct {
 	lastID uint64                         // the ID of this node's last question
 	asked  map[uint64]chan executor.Query // the channels for the answers to this node's questions, by ID
 	// waiting are the replies that the next inspection sends. Each one takes effect only once.
-	waiting []func([]api.Finding)
+	waiting []func(finding.List)
 	// last is the last inspection that has finished.
 	last inspection
 	// due asks for an inspection although no question waits.
@@ -61,7 +61,7 @@ type queries struct {
 type inspection struct {
 	resources *resource.Set
 	ended     time.Time
-	found     []api.Finding
+	found     []finding.Finding
 }
 
 // validFor reports whether the inspection is of these resources, and the next one is not overdue.
@@ -88,12 +88,12 @@ func (h *daemonHost) rivals(ctx context.Context) ([]api.Rivals, error) {
 		if !answered {
 			text := fmt.Sprintf("%s did not report within %v whether anything starts resources outside the cluster",
 				h.nodeName(n), phrase.Duration(answersLimit))
-			found = []api.Finding{{Verdict: severity.Unknown, Text: text}}
+			found.Findings.Add(finding.Unknown, text, "")
 		}
-		for i := range found {
-			found[i].Node = h.nodeName(n)
+		for i := range found.Findings {
+			found.Findings[i].Object = h.nodeName(n)
 		}
-		out = append(out, api.Rivals{Local: n == self, Findings: found})
+		out = append(out, api.Rivals{Local: n == self, Findings: found.Items()})
 	}
 	return out, err
 }
@@ -102,7 +102,7 @@ func (h *daemonHost) rivals(ctx context.Context) ([]api.Rivals, error) {
 // returns the nodes that were asked, and the answers that have come within limit.
 func (h *daemonHost) queryMembers(
 	ctx context.Context, question string, limit time.Duration,
-) (nodes []cluster.NodeID, found map[cluster.NodeID][]api.Finding, err error) {
+) (nodes []cluster.NodeID, found map[cluster.NodeID]api.NodeAnswer, err error) {
 	var asked []cluster.NodeID
 	var answers chan executor.Query
 	var id uint64 // Only the loop uses it. No question has the ID 0.
@@ -122,12 +122,12 @@ func (h *daemonHost) queryMembers(
 	}
 	timeout, stop := h.d.Env.Clock.After(limit)
 	defer stop()
-	found = map[cluster.NodeID][]api.Finding{}
+	found = map[cluster.NodeID]api.NodeAnswer{}
 	for len(found) < len(asked) {
 		select {
 		case a := <-answers:
 			if slices.Contains(asked, a.From) {
-				found[a.From] = slices.Clone(a.Findings)
+				found[a.From] = api.AnswerOf(a.Findings)
 			}
 		case <-timeout:
 			return asked, found, nil
@@ -158,9 +158,9 @@ func (h *daemonHost) onQuery(q executor.Query) {
 func (h *daemonHost) answerRivals(q executor.Query) {
 	// reply may be called twice, by the timer and by the inspection. The first call sets q.From, so only that one
 	// answers.
-	reply := func(found []api.Finding) {
+	reply := func(found finding.List) {
 		if q.From == 0 {
-			q.From, q.Findings = h.Self().Node, found
+			q.From, q.Findings = h.Self().Node, api.NodeAnswer{Findings: found}.Items()
 			h.Step(q)
 		}
 	}
@@ -202,7 +202,7 @@ func (h *daemonHost) inspect() {
 	go func() {
 		ctx, cancel := context.WithTimeout(h.ctx, inspectLimit)
 		defer cancel()
-		var found []api.Finding
+		var found []finding.Finding
 		if len(claims) > 0 {
 			found = node.Inspect(ctx, claims)
 		}
@@ -218,7 +218,7 @@ func (h *daemonHost) inspect() {
 
 // finishInspection records the result of an inspection, sends the replies that have waited for it, and schedules the
 // next one. It is called in the loop.
-func (h *daemonHost) finishInspection(resources *resource.Set, found []api.Finding, replies []func([]api.Finding)) {
+func (h *daemonHost) finishInspection(resources *resource.Set, found finding.List, replies []func(finding.List)) {
 	h.queries.last = inspection{resources, h.d.Env.Clock.Now(), found}
 	for _, reply := range replies {
 		reply(found)

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -70,7 +70,7 @@ func (h *daemonHost) permitSiblings(a executor.RunAgent) {
 
 // keepGuards gives the units of the present configuration their guards, and takes them from all others. A node that
 // may no longer run a service keeps its guards, because its units are still enabled. It must not run in the loop.
-func (h *daemonHost) keepGuards(ctx context.Context, node rivals.Node) []api.Finding {
+func (h *daemonHost) keepGuards(ctx context.Context, node rivals.Node) []finding.Finding {
 	if !node.HasUnits() {
 		return nil
 	}
@@ -89,12 +89,12 @@ func (h *daemonHost) keepGuards(ctx context.Context, node rivals.Node) []api.Fin
 	if err == nil {
 		return nil
 	}
-	verdict := severity.Problem
+	verdict := finding.Bad
 	if platform.Unknown(err) {
-		verdict = severity.Unknown
+		verdict = finding.Unknown
 	}
-	return []api.Finding{{
-		Verdict: verdict, Fix: "fix that on " + node.Name + "; rgmanager keeps trying",
+	return []finding.Finding{{
+		Level: verdict, Remedy: "fix that on " + node.Name + "; rgmanager keeps trying",
 		Text: fmt.Sprintf("cannot tell systemd on %s which units only the cluster may start: %v", node.Name, err),
 	}}
 }

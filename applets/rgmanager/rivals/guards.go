@@ -14,7 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/unitguard"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -157,15 +157,15 @@ func (n Node) removeGuards(place unitguard.Place, chosen func(unit, permit strin
 
 // Unguarded reports the enabled units of some claims that have no guard, as before the cluster's first start. It
 // leaves it to Inspect to say that systemd does not answer.
-func (n Node) Unguarded(ctx context.Context, claims []Claim) (found []api.Finding) {
+func (n Node) Unguarded(ctx context.Context, claims []Claim) (found []finding.Finding) {
 	if !n.HasUnits() {
 		return nil
 	}
 	wanted, _ := n.wantedGuards(ctx, claims)
 	for _, unit := range slices.Sorted(maps.Keys(wanted)) {
 		if g := wanted[unit]; g.enabled && !g.read {
-			found = append(found, api.Finding{
-				Verdict: severity.Warning, Fix: `run "haobox node start" there; rgmanager then guards it`,
+			found = append(found, finding.Finding{
+				Level: finding.Warning, Remedy: `run "haobox node start" there; rgmanager then guards it`,
 				Text: fmt.Sprintf("%s is enabled on %s, and has no guard yet: a boot can start a second instance",
 					unit, n.Name),
 			})

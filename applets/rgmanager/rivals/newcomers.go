@@ -4,8 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // A "claim" names the units or the mount of a resource, which only the cluster may start. A "rival" is anything else
@@ -16,7 +15,7 @@ import (
 // the units that the cluster runs for one of these.
 func (n Node) InspectNew(
 	ctx context.Context, claims, current []Claim,
-) (running []string, found []api.Finding, err error) {
+) (running []string, found []finding.Finding, err error) {
 	s := &inspection{Node: n}
 	err = s.checkUnits(ctx, claims)
 	if err != nil {
@@ -44,8 +43,8 @@ func (n Node) InspectNew(
 	s.all = nil
 	err = s.checkMounts(claims)
 	for _, x := range s.all {
-		if x.Verdict == severity.Warning {
-			x.Verdict = severity.Problem
+		if x.Level == finding.Warning {
+			x.Level = finding.Bad
 			found = append(found, x.Finding)
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents/initsys"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -136,7 +136,7 @@ type Node struct {
 
 // conditionalFinding is a finding that is void if the cluster itself runs one of the services in unless here.
 type conditionalFinding struct {
-	api.Finding
+	finding.Finding
 	unless []string
 	// running is the unit whose stop ends it, or "".
 	running string
@@ -149,27 +149,27 @@ type inspection struct {
 }
 
 // add notes a finding, and what to do about it on this node.
-func (s *inspection) add(v severity.Level, unless []string, fix, format string, args ...any) {
+func (s *inspection) add(v finding.Level, unless []string, fix, format string, args ...any) {
 	if fix != "" {
 		fix = "on " + s.Name + ": " + fix
 	}
-	finding := api.Finding{Verdict: v, Text: fmt.Sprintf(format, args...), Fix: fix}
-	s.all = append(s.all, conditionalFinding{Finding: finding, unless: unless})
+	found := finding.Finding{Level: v, Text: fmt.Sprintf(format, args...), Remedy: fix}
+	s.all = append(s.all, conditionalFinding{Finding: found, unless: unless})
 }
 
 // endedByStop notes that the stop of a unit ends the last finding.
 func (s *inspection) endedByStop(unit string) { s.all[len(s.all)-1].running = unit }
 
 // Inspect examines the node. What it cannot find out is a finding too.
-func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
+func (n Node) Inspect(ctx context.Context, claims []Claim) (out []finding.Finding) {
 	s := &inspection{Node: n}
 	// A service may start or stop during the checks. So one counts as running if it does so before or after them.
 	before, errBefore := n.Running()
 	if err := s.checkUnits(ctx, claims); err != nil {
-		s.add(severity.Unknown, nil, "", "cannot check the systemd units on %s: %v", n.Name, err)
+		s.add(finding.Unknown, nil, "", "cannot check the systemd units on %s: %v", n.Name, err)
 	}
 	if err := s.checkMounts(claims); err != nil {
-		s.add(severity.Unknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
+		s.add(finding.Unknown, nil, "", "cannot check the file systems on %s: %v", n.Name, err)
 	}
 	after, err := n.Running()
 	if errBefore != nil {
@@ -181,9 +181,9 @@ func (n Node) Inspect(ctx context.Context, claims []Claim) (out []api.Finding) {
 	}
 	for _, x := range s.all {
 		if err != nil && x.unless != nil {
-			x.Finding = api.Finding{
-				Verdict: severity.Unknown,
-				Text:    fmt.Sprintf("cannot tell which services run on %s: %v", n.Name, err),
+			x.Finding = finding.Finding{
+				Level: finding.Unknown,
+				Text:  fmt.Sprintf("cannot tell which services run on %s: %v", n.Name, err),
 			}
 		} else if slices.ContainsFunc(x.unless, func(service string) bool { return here[service] }) {
 			continue

@@ -149,7 +149,7 @@ func TestLook(t *testing.T) {
 			var lines []string
 			for _, f := range node.Inspect(t.Context(),
 				Claims(config.Decode(doc).Set(resource.Builtin().Clone()), "n1")) {
-				lines = append(lines, string(f.Verdict)+" "+f.Text+" -> "+f.Fix)
+				lines = append(lines, f.Level.Verdict()+" "+f.Text+" -> "+f.Remedy)
 			}
 			if got := strings.Join(lines, "\n"); !regexp.MustCompile("^" + tc.want + "$").MatchString(got) {
 				t.Errorf("got\n%s\nwant\n%s", got, tc.want)

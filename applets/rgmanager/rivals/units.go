@@ -5,8 +5,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/applets/rgmanager/agents/initsys"
-	"github.com/haobox/haobox/internal/api"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/shell"
 	"github.com/haobox/haobox/platform"
 )
@@ -63,7 +62,7 @@ func (s *inspection) checkUnits(ctx context.Context, claims []Claim) error {
 
 // MissingUnits returns, by resource, why the units of claims could not be started. All claims must be Required. It
 // leaves out what it cannot find out.
-func (n Node) MissingUnits(ctx context.Context, claims []Claim) map[string]api.Finding {
+func (n Node) MissingUnits(ctx context.Context, claims []Claim) map[string]finding.Finding {
 	if len(claims) == 0 {
 		return nil
 	}
@@ -80,7 +79,7 @@ func (n Node) MissingUnits(ctx context.Context, claims []Claim) map[string]api.F
 			return nil
 		}
 	}
-	missing := map[string]api.Finding{}
+	missing := map[string]finding.Finding{}
 	for i := range claims {
 		s := &inspection{Node: n}
 		if running {
@@ -107,7 +106,7 @@ func (n Node) ownsUnits() bool {
 // reportNoSystemd reports a claim that needs systemd, which is not running.
 func (s *inspection) reportNoSystemd(c *Claim) {
 	if c.Required {
-		s.add(severity.Problem, nil, "", "%s cannot start on %s, which does not run systemd", c.Resource, s.Name)
+		s.add(finding.Bad, nil, "", "%s cannot start on %s, which does not run systemd", c.Resource, s.Name)
 	}
 }
 
@@ -144,7 +143,7 @@ func (s *inspection) checkInstalled(c *Claim, u *platform.Unit) {
 	case "masked":
 		fix = "systemctl unmask " + shell.Word(u.Name)
 	}
-	s.add(severity.Problem, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
+	s.add(finding.Bad, nil, fix, "%s %s on %s: %s cannot start there", u.Name, why, s.Name, c.Resource)
 }
 
 // checkRunning reports second instances, and the triggers that wait to start one.
@@ -155,7 +154,7 @@ func (s *inspection) checkRunning(c *Claim, group *initsys.UnitGroup, owners map
 			if u.Down() { // systemd counts it as stopped, but some of its processes are left.
 				fix = "systemctl kill " + shell.Word(u.Name)
 			}
-			s.add(severity.Problem, owners[u.Name], fix,
+			s.add(finding.Bad, owners[u.Name], fix,
 				"%s is running on %s outside the cluster: it may be a second instance of %s",
 				u.Name, s.Name, c.Resource)
 			s.endedByStop(u.Name)
@@ -163,7 +162,7 @@ func (s *inspection) checkRunning(c *Claim, group *initsys.UnitGroup, owners map
 	}
 	for _, u := range group.Triggers {
 		if !u.Down() {
-			s.add(severity.Warning, owners[u.Name], "systemctl stop "+shell.Word(u.Name),
+			s.add(finding.Warning, owners[u.Name], "systemctl stop "+shell.Word(u.Name),
 				"%s is active on %s: it can trigger a second instance of %s", u.Name, s.Name, c.Resource)
 			s.endedByStop(u.Name)
 		}

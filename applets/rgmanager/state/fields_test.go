@@ -50,7 +50,7 @@ func TestMessages_AllFields(t *testing.T) {
 			// Only the node that has made the checks needs it.
 			"Report.FailingFor",
 			// The node that has asked fills it in.
-			"Finding.Node",
+			"AnswerItem.Node",
 		},
 	})
 }

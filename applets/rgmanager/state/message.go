@@ -248,8 +248,8 @@ type QueryMsg struct {
 	Asker cluster.Member `cbor:"1,keyasint,omitempty"`
 	ID    uint64         `cbor:"2,keyasint,omitempty"`
 	// From is the node that answers. It is 0 in a question.
-	From     cluster.NodeID `cbor:"3,keyasint,omitempty"`
-	Findings []api.Finding  `cbor:"4,keyasint,omitempty"`
+	From     cluster.NodeID   `cbor:"3,keyasint,omitempty"`
+	Findings []api.AnswerItem `cbor:"4,keyasint,omitempty"`
 	// Preflight is a question of package preflight, of at most MaxPreflight bytes. Without it, the question asks for
 	// rivals: whatever would start a resource behind the cluster's back, such as an enabled unit.
 	Preflight []byte `cbor:"5,keyasint,omitempty"`

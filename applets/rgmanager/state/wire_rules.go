@@ -51,7 +51,7 @@ func wireRules() []codec.Rule {
 		codec.MaxLen[[]record.Pending](maxQueue), codec.MaxLen[[]Decision](MaxHistory),
 		codec.MaxLen[[]*dampening](maxAttributes), codec.MaxLen[[]api.AttributeChange](maxAttributes),
 		codec.MaxLen[[]resource.Problem](resource.MaxProblems), codec.MaxLen[[]resource.Digest](resource.MaxDigests),
-		codec.MaxLen[[]api.Finding](maxFindings), codec.MaxLen[[]byte](MaxPreflight),
+		codec.MaxLen[[]api.AnswerItem](maxFindings), codec.MaxLen[[]byte](MaxPreflight),
 
 		// Each Range limits one enumeration, which the type of its constants selects, to its first and last value.
 		codec.Range(0, record.TaskProbe), codec.Range(0, record.AfterStopRemove), codec.Range(0, record.Revoked),

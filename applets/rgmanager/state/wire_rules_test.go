@@ -42,7 +42,7 @@ func TestDecode_Refuses(t *testing.T) {
 func TestEncode_Cuts(t *testing.T) {
 	t.Parallel()
 	text := "\xff" + strings.Repeat("é", maxName)
-	sent := QueryMsg{Findings: make([]api.Finding, maxFindings+1), Preflight: make([]byte, MaxPreflight)}
+	sent := QueryMsg{Findings: make([]api.AnswerItem, maxFindings+1), Preflight: make([]byte, MaxPreflight)}
 	sent.Findings[0].Text = text
 	m, _, err := New(Version).Decode(sent.Encode(at(1)))
 	if err != nil {

@@ -18,7 +18,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/goldentest"
-	"github.com/haobox/haobox/internal/util/severity"
 )
 
 // messages are one of each kind.
@@ -45,7 +44,7 @@ func messages(t testing.TB) [][]byte {
 		RequestMsg{ID: 5, Request: Relocate{Service: "service:web", Node: 2}}.Encode(at(1007)),
 		LeavingMsg{}.Encode(at(1008)), RetryMsg{}.Encode(at(1009)), PingMsg{Serial: 3}.Encode(at(1010)),
 		SuccessorMsg{{OpAppoint, "service:web", 2}, {OpClaim, "service:web", 0}}.Encode(at(1011)),
-		QueryMsg{m, 6, 2, []api.Finding{{Verdict: severity.Warning, Text: "a", Fix: "b"}},
+		QueryMsg{m, 6, 2, []api.AnswerItem{{Verdict: "warning", Text: "a", Fix: "b"}},
 			[]byte("c")}.Encode(at(1012)),
 		HeartbeatMsg{5, []Echo{{2, 6}}}.Encode(at(1013)), ReleaseMsg{"service:gone"}.Encode(at(1014)),
 		ValidateMsg{1, m, "a"}.Encode(at(1015)), ValidatedMsg{2, m, "a", true, "b"}.Encode(at(1016)),
@@ -394,7 +393,7 @@ func wireOf(version uint8) string {
 		ConfirmInactiveReplyMsg{102, one, true, "b"}.Encode(at(103)),
 		SuccessorMsg{{OpAppoint, "a", 84}, {OpClaim, "b", 0}}.Encode(at(85)),
 		HeartbeatMsg{91, []Echo{{92, 93}, {}}}.Encode(at(94)), ReleaseMsg{"a", "b"}.Encode(at(95)),
-		QueryMsg{one, 88, 89, []api.Finding{{Verdict: severity.Problem, Text: "t", Fix: "f"}, {}},
+		QueryMsg{one, 88, 89, []api.AnswerItem{{Verdict: "problem", Text: "t", Fix: "f"}, {}},
 			[]byte("q")}.Encode(at(90)),
 	} {
 		fmt.Fprintf(&out, "message %d: %x\n", b[3], b)

@@ -28,7 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/revision"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -198,7 +198,7 @@ func (a *activation) settle(ctx context.Context) error {
 func (n *Node) firstFault(ctx context.Context, doc *xmldoc.Document) error {
 	o := config.Options{OCF: localnode.OCF(ctx, n.Env), Rules: localnode.Rules(ctx, n.Env, doc, nil)}
 	faults := slices.DeleteFunc(config.Validate(doc, o).Issues, func(i config.Issue) bool {
-		return i.Severity == severity.Warning
+		return i.Severity == finding.Warning
 	})
 	if len(faults) == 0 {
 		return nil

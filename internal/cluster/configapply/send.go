@@ -17,8 +17,8 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/peer"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -61,7 +61,7 @@ func (n *Node) Send(ctx context.Context, o SendOptions) (Sent, error) {
 		return Sent{}, err
 	}
 	for _, issue := range config.Validate(doc, config.Options{}).Issues {
-		if issue.Severity == severity.Problem || o.Strict {
+		if issue.Severity == finding.Bad || o.Strict {
 			return Sent{}, fmt.Errorf("nothing was sent: %v", issue)
 		}
 	}

@@ -22,6 +22,7 @@ import (
 
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
@@ -158,14 +159,11 @@ func (s Store) Log(ctx context.Context, by, text string) {
 	})
 }
 
-// Fault is a file of this node that does not match the record, and is not an edit.
-type Fault struct{ Text, Remedy string }
-
-// Faults compares the files of this node with r.
-func (s Store) Faults(r secrets.Record) (faults []Fault) {
+// Faults returns the files of this node that do not match r, and are not edits.
+func (s Store) Faults(r secrets.Record) (faults finding.List) {
 	const unwritable = "check that its file system is writable and not full; it will then be repaired automatically"
 	for _, file := range s.staleRecordFiles(r) {
-		faults = append(faults, Fault{"the record " + file + " is missing, damaged or old", unwritable})
+		faults.Add(finding.Bad, "the record "+file+" is missing, damaged or old", unwritable)
 	}
 	for _, e := range r.Entries {
 		damage, remedy := e.Damage(s.Env.FS), unwritable
@@ -175,14 +173,14 @@ func (s Store) Faults(r secrets.Record) (faults []Fault) {
 			remedy = `run "haobox node stop" and "haobox node start" there, which asks the other nodes about the key`
 		}
 		if damage != "" && e.Edit(s.Env.FS) == nil {
-			faults = append(faults, Fault{fmt.Sprintf("%v is %s", e.ID, damage), remedy})
+			faults.Add(finding.Bad, fmt.Sprintf("%v is %s", e.ID, damage), remedy)
 		}
 	}
 	return faults
 }
 
 // LastingFaults is like Faults, but does not mistake a change that another process is writing for damage.
-func (s Store) LastingFaults(ctx context.Context) []Fault {
+func (s Store) LastingFaults(ctx context.Context) finding.List {
 	r, _ := secrets.Load(s.Env.FS) // Nothing differs from a record that cannot be read.
 	if s.Faults(r) == nil {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -52,7 +52,7 @@ func ReadConfig(env platform.Env, file string, tolerance Tolerance) (*config.Con
 	report := config.Validate(doc, config.Options{Rules: Rules(context.Background(), env, doc, nil)})
 	fault := report.FirstFatal()
 	if fault == nil && tolerance == Valid {
-		isProblem := func(i config.Issue) bool { return i.Severity == severity.Problem }
+		isProblem := func(i config.Issue) bool { return i.Severity == finding.Bad }
 		if i := slices.IndexFunc(report.Issues, isProblem); i >= 0 {
 			fault = &report.Issues[i]
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // TestBoard_OldReports: node a looks at the board some time after some rounds. In each, the named nodes'
@@ -17,8 +18,8 @@ import (
 func TestBoard_OldReports(t *testing.T) {
 	t.Parallel()
 	type problem struct {
-		Level  api.Level
-		Kind   api.ProblemKind
+		Level  finding.Level
+		Kind   finding.Kind
 		Object string
 	}
 	for name, tc := range map[string]struct {
@@ -29,14 +30,14 @@ func TestBoard_OldReports(t *testing.T) {
 		"all repeat their reports": {"ab ab ab ab ab ab", RepeatPause, nil},
 		"a late report is not old": {"ab a", answerLimit - 1, nil},
 		"another node falls silent": {"ab a", answerLimit,
-			[]problem{{Level: api.LevelBusy, Kind: "daemon-hangs", Object: "b"}}},
+			[]problem{{Level: finding.Warning, Kind: "daemon-hangs", Object: "b"}}},
 		"that lasts": {"ab a a", lastingAfter - 2*RepeatPause,
-			[]problem{{Level: api.LevelBad, Kind: "daemon-hangs", Object: "b"}}},
+			[]problem{{Level: finding.Bad, Kind: "daemon-hangs", Object: "b"}}},
 		"it comes back": {"ab a a a a ab", answerLimit, nil},
 		"the ring stands still": {"ab -", answerLimit,
-			[]problem{{Level: api.LevelBusy, Kind: "ring-stalled", Object: "a"}}},
+			[]problem{{Level: finding.Warning, Kind: "ring-stalled", Object: "a"}}},
 		"also if this node was the last": {"ba -", answerLimit,
-			[]problem{{Level: api.LevelBusy, Kind: "ring-stalled", Object: "a"}}},
+			[]problem{{Level: finding.Warning, Kind: "ring-stalled", Object: "a"}}},
 		"after that, this node is first":  {"ab - - - - a", answerLimit - 1, nil},
 		"many own reports come at a time": {"ab - aaaaaa", 0, nil},
 	} {

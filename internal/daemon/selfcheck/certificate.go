@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // CertificateNotice is how long before its end a certificate is announced. Our choice: another team usually has to
@@ -33,11 +34,11 @@ type Certificate struct {
 
 // Certificates returns a problem for each fence device whose certificate expires soon, or no longer works. A device
 // may have several certificates, and only the most urgent one is reported.
-func Certificates(now time.Time, all []Certificate) (out []api.Problem) {
+func Certificates(now time.Time, all []Certificate) (out []finding.Finding) {
 	all = slices.Clone(all)
 	slices.SortStableFunc(all, func(a, b Certificate) int { return a.worksUntil().Compare(b.worksUntil()) })
 	for _, c := range all {
-		told := slices.ContainsFunc(out, func(x api.Problem) bool { return x.Object == c.Device })
+		told := slices.ContainsFunc(out, func(x finding.Finding) bool { return x.Object == c.Device })
 		reached := !c.Expires.IsZero()
 		endsSoon := reached && c.worksUntil().Before(now.Add(CertificateNotice))
 		if endsSoon && !told {
@@ -59,7 +60,7 @@ func (c Certificate) worksUntil() time.Time {
 
 // problem describes a certificate that does not work or expires soon. hasSuccessor says that the device already trusts
 // a replacement, which no server shows yet.
-func (c Certificate) problem(now time.Time, hasSuccessor bool) []api.Problem {
+func (c Certificate) problem(now time.Time, hasSuccessor bool) []finding.Finding {
 	what := fmt.Sprintf("the certificate %.80q that fence device %s needs at %s", c.Subject, c.Device, c.Address)
 	end := c.Expires.UTC().Format("2006-01-02 15:04 UTC")
 	remedy := c.remedy(now, hasSuccessor)

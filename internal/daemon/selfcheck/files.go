@@ -11,8 +11,8 @@ import (
 
 	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/conf/secrets"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // Edit is a file that a person has changed on a node, and that the cluster has not adopted.
@@ -25,7 +25,7 @@ type Edit struct {
 
 // FilesChanged returns one problem that lists all edits on a node, or nil if there are none. It gives only the remedy
 // for the first edit.
-func FilesChanged(node string, edits []Edit) []api.Problem {
+func FilesChanged(node string, edits []Edit) []finding.Finding {
 	texts, first := []string(nil), ""
 	for _, e := range edits {
 		text, remedy := e.describe(node)
@@ -65,7 +65,7 @@ type Restored struct {
 // FilesRestored returns one problem about the overwritten files of a node, or nil if there are none. all must have the
 // undone changes first. If there is one, only those are listed. Otherwise the result is just a remark, with the level
 // "good": nothing is wrong, and nobody's work is lost. The remedy is that for the first file.
-func FilesRestored(node string, all []Restored) []api.Problem {
+func FilesRestored(node string, all []Restored) []finding.Finding {
 	var texts []string
 	for _, r := range all {
 		switch {
@@ -85,7 +85,7 @@ func FilesRestored(node string, all []Restored) []api.Problem {
 	case !all[0].Undone:
 		remark := oneProblem(statuspage.KindFileRestored, node, texts,
 			`"haobox config history" says why; to dismiss this, `+remove)
-		remark[0].Level = api.LevelGood // texts is not empty, so there is exactly one.
+		remark[0].Level = finding.Good // texts is not empty, so there is exactly one.
 		return remark
 	case file == secrets.KeyPath:
 		remedy = `run "haobox security key" to change the key on all nodes at once, or ` + remedy

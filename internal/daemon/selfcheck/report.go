@@ -8,7 +8,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 )
 
-// Grace is how long a new fault has at most api.LevelBusy, which means that it may pass by itself. Most faults also
+// Grace is how long a new fault has at most finding.Warning, which means that it may pass by itself. Most faults also
 // appear briefly during an orderly start or change. Our choice: the steps of a change are a few seconds apart.
 const Grace = 10 * time.Second
 

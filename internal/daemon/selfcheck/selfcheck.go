@@ -2,9 +2,8 @@
 // of it. fenced calls it again and again, and "haobox doctor" once. It has no
 // clock and does no I/O.
 //
-// The callers gather the facts, and most functions here turn one kind of fact into at most one api.Problem. The name
-// of the node is only for the problem's text and object. A problem with api.LevelBad needs a person, one with
-// api.LevelBusy is a passing or planned state, and one with api.LevelGood is only a note.
+// The callers gather the facts, and most functions here turn one kind of fact into at most one finding. The name
+// of the node is only for its text and object.
 package selfcheck
 
 import (
@@ -18,11 +17,12 @@ import (
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 )
 
-func problem(kind api.ProblemKind, object, text, remedy string) []api.Problem {
-	return []api.Problem{{Level: api.LevelBad, Kind: kind, Object: object, Text: text, Remedy: remedy}}
+func problem(kind finding.Kind, object, text, remedy string) []finding.Finding {
+	return []finding.Finding{{Level: finding.Bad, Kind: kind, Object: object, Text: text, Remedy: remedy}}
 }
 
 // File is cluster.conf on the disk of a node.
@@ -34,7 +34,7 @@ type File struct {
 }
 
 // Check compares the file with the configuration that the node runs with.
-func (f File) Check(node string, running *config.Config) []api.Problem {
+func (f File) Check(node string, running *config.Config) []finding.Finding {
 	activate := fmt.Sprintf(`run "haobox config apply %s" there`, f.Name)
 	restore := fmt.Sprintf("run \"cp %s %s\" there", config.RunningPath, f.Name)
 	// Damage can look like an edit, and must not be spread to the other nodes.
@@ -62,13 +62,13 @@ func (f File) Check(node string, running *config.Config) []api.Problem {
 
 // Activating takes the place of File.Check while the node is taken through the steps of a change.
 // A new quorum disk needs up to two token timeouts for those.
-func Activating(node string) []api.Problem {
-	return []api.Problem{{Level: api.LevelBusy, Kind: statuspage.KindConfigActivating, Object: node,
+func Activating(node string) []finding.Finding {
+	return []finding.Finding{{Level: finding.Warning, Kind: statuspage.KindConfigActivating, Object: node,
 		Text: "a new cluster.conf is being activated on " + node}}
 }
 
 // Corosync returns the problem of a running corosync that differs from the active cluster.conf.
-func Corosync(node string, differences []string) []api.Problem {
+func Corosync(node string, differences []string) []finding.Finding {
 	if len(differences) == 0 {
 		return nil
 	}
@@ -80,24 +80,24 @@ func Corosync(node string, differences []string) []api.Problem {
 
 // NoKey is the problem of a cluster without a secret key. Its level is Good, because it ends by itself when all nodes
 // are running. KeyNotReplaced reports it if that fails.
-func NoKey(conf *config.Config, file string) []api.Problem {
+func NoKey(conf *config.Config, file string) []finding.Finding {
 	remedy := `start all nodes, which then create one, or run "haobox security key"`
 	if !conf.Totem.SecAuth {
 		remedy = "remove secauth from cluster.conf, then " + remedy
 	}
-	return []api.Problem{{Level: api.LevelGood, Kind: statuspage.KindNoSecretKey, Remedy: remedy,
+	return []finding.Finding{{Level: finding.Good, Kind: statuspage.KindNoSecretKey, Remedy: remedy,
 		Text: "there is no secret key " + file + " in use: others on the network can read and forge cluster traffic"}}
 }
 
 // KeyExposed is the problem of a cluster that has not yet replaced the key of a removed node.
-func KeyExposed() []api.Problem {
-	return []api.Problem{{Level: api.LevelBusy, Kind: statuspage.KindKeyExposed,
+func KeyExposed() []finding.Finding {
+	return []finding.Finding{{Level: finding.Warning, Kind: statuspage.KindKeyExposed,
 		Text:   "a removed node still knows the cluster's key, which gives root on all nodes",
 		Remedy: `start all nodes, which then change it, or run "haobox security key --force"`}}
 }
 
 // KeyNotReplaced is the problem of a node that keeps failing to replace a key which others know.
-func KeyNotReplaced(node string, err error) []api.Problem {
+func KeyNotReplaced(node string, err error) []finding.Finding {
 	return problem(statuspage.KindKeyExposed, node,
 		fmt.Sprintf("others than the nodes know the cluster's key, and %s cannot replace it: %v", node, err),
 		`fix that, then wait or run "haobox security key"`)
@@ -105,8 +105,8 @@ func KeyNotReplaced(node string, err error) []api.Problem {
 
 // Outsider describes a machine that takes itself for a node, but cannot join. That is only a note, unless the machine
 // has a quorum of its own.
-func Outsider(node string, removed, quorate bool) api.Problem {
-	x := api.Problem{Level: api.LevelGood, Kind: statuspage.KindOutsider, Object: node,
+func Outsider(node string, removed, quorate bool) finding.Finding {
+	x := finding.Finding{Level: finding.Good, Kind: statuspage.KindOutsider, Object: node,
 		Text:   node + " is running with an old key or a diverged cluster.conf",
 		Remedy: `"haobox status" on ` + node + " explains how it can join"}
 	if removed {
@@ -114,7 +114,7 @@ func Outsider(node string, removed, quorate bool) api.Problem {
 		x.Remedy = `run "haobox cluster destroy --local" on ` + node
 	}
 	if quorate {
-		x.Level, x.Text = api.LevelBad, x.Text+", and has a quorum of its own: services may run twice"
+		x.Level, x.Text = finding.Bad, x.Text+", and has a quorum of its own: services may run twice"
 		x.Remedy = `run "haobox node stop --force" on ` + node
 	}
 	return x
@@ -129,7 +129,7 @@ type Qdiskd struct {
 
 // Check compares the status with the quorumd of cluster.conf. On a machine that nodes share, qdiskd
 // ignores the watchdog on purpose.
-func (s Qdiskd) Check(node string, q *config.Quorumd, sharedMachine bool) []api.Problem {
+func (s Qdiskd) Check(node string, q *config.Quorumd, sharedMachine bool) []finding.Finding {
 	const noVote = "the quorum disk is not voting on %s: qdiskd %s"
 	text, remedy := "", `run "systemctl restart haobox-qdiskd" there while all nodes are online`
 	// With master_wins, the disk votes only on its master. So a healthy node has no vote while another node is the
@@ -169,7 +169,7 @@ func (s Qdiskd) Check(node string, q *config.Quorumd, sharedMachine bool) []api.
 func AlertFile(a config.Alert) string { return cmp.Or(a.Program, a.CA) }
 
 // AlertsMissing returns the problem of alerts whose AlertFile the node does not have.
-func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
+func AlertsMissing(node string, alerts []config.Alert) []finding.Finding {
 	var texts []string
 	for _, a := range alerts {
 		texts = append(texts,
@@ -181,7 +181,7 @@ func AlertsMissing(node string, alerts []config.Alert) []api.Problem {
 
 // SecretsMissing returns the problem of secrets that cluster.conf names and the node lacks. The remedy is for the
 // first of them.
-func SecretsMissing(node string, names []string) []api.Problem {
+func SecretsMissing(node string, names []string) []finding.Finding {
 	if len(names) == 0 {
 		return nil
 	}
@@ -192,13 +192,13 @@ func SecretsMissing(node string, names []string) []api.Problem {
 }
 
 // SecretDamaged returns the problem of a key, a secret or their record that a repair could not put right.
-func SecretDamaged(node, fault, remedy string) []api.Problem {
+func SecretDamaged(node, fault, remedy string) []finding.Finding {
 	return problem(statuspage.KindSecretDamaged, node,
 		fmt.Sprintf("%s on %s, and cannot be repaired", fault, node), remedy)
 }
 
 // SecretConflict returns the problem of a secret that has several values, of which none is known to be right.
-func SecretConflict(node string, id secrets.ID) []api.Problem {
+func SecretConflict(node string, id secrets.ID) []finding.Finding {
 	return problem(statuspage.KindSecretConflict, node,
 		fmt.Sprintf("%v was given different values on different nodes, so %s may have the wrong one", id, node),
 		id.Remedy())
@@ -208,7 +208,7 @@ func SecretConflict(node string, id secrets.ID) []api.Problem {
 type Failure struct{ Name, Error, Advice string }
 
 // AlertsFailed returns the problem of alerts that the node's last attempt could not deliver.
-func AlertsFailed(node string, all []Failure) []api.Problem {
+func AlertsFailed(node string, all []Failure) []finding.Finding {
 	var texts []string
 	for _, f := range all {
 		texts = append(texts, fmt.Sprintf("the last attempt of %s to send alert %s failed: %s", node, f.Name, f.Error))
@@ -219,15 +219,15 @@ func AlertsFailed(node string, all []Failure) []api.Problem {
 
 // Rivals returns the problem of things outside the cluster that also start its resources. The remedy is the first that
 // a finding has.
-func Rivals(node string, all []api.Finding) []api.Problem {
+func Rivals(node string, all []finding.Finding) []finding.Finding {
 	texts, remedy := []string(nil), ""
 	for _, x := range all {
-		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Fix)
+		texts, remedy = append(texts, x.Text), cmp.Or(remedy, x.Remedy)
 	}
 	return oneProblem(statuspage.KindRival, node, texts, remedy)
 }
 
-func oneProblem(kind api.ProblemKind, node string, texts []string, remedy string) []api.Problem {
+func oneProblem(kind finding.Kind, node string, texts []string, remedy string) []finding.Finding {
 	if len(texts) == 0 {
 		return nil
 	}
@@ -235,7 +235,7 @@ func oneProblem(kind api.ProblemKind, node string, texts []string, remedy string
 }
 
 // Replaced returns the problem of daemons whose program file was replaced after their start.
-func Replaced(node string, daemons []string) []api.Problem {
+func Replaced(node string, daemons []string) []finding.Finding {
 	if len(daemons) == 0 {
 		return nil
 	}
@@ -269,7 +269,7 @@ type Device struct {
 
 // Devices returns the problems of fence devices: lost network paths, missing SSI members, and subscriptions that do
 // not work. It may return several.
-func Devices(node string, all []Device) (out []api.Problem) {
+func Devices(node string, all []Device) (out []finding.Finding) {
 	var texts []string
 	advice := ""
 	out = pathProblems(node, all)
@@ -277,7 +277,7 @@ func Devices(node string, all []Device) (out []api.Problem) {
 		out = append(out, d.memberAway()...)
 		if len(d.Limited) > 0 && len(d.Broken) == 0 {
 			f := d.Limited[0]
-			out = append(out, api.Problem{Level: api.LevelBusy, Kind: statuspage.KindEventsOff, Object: node,
+			out = append(out, finding.Finding{Level: finding.Warning, Kind: statuspage.KindEventsOff, Object: node,
 				Text:   node + " leaves the events of fence device " + f.Name + " to another node: " + f.Error,
 				Remedy: f.Advice})
 		}
@@ -300,7 +300,7 @@ func Devices(node string, all []Device) (out []api.Problem) {
 }
 
 // pathProblems returns the problem of a node that has lost its path to fence devices.
-func pathProblems(node string, all []Device) []api.Problem {
+func pathProblems(node string, all []Device) []finding.Finding {
 	var texts []string
 	for _, d := range all {
 		if d.PathFault != "" {
@@ -323,7 +323,7 @@ func Unreachable(all []Device) (names []string) {
 }
 
 // memberAway returns the problem of a fence device whose SSI cluster lacks a member.
-func (d Device) memberAway() []api.Problem {
+func (d Device) memberAway() []finding.Finding {
 	switch {
 	case d.Away == 0:
 		return nil
@@ -336,8 +336,8 @@ func (d Device) memberAway() []api.Problem {
 }
 
 // MemberDown is the problem of a fence device that does without a member that is shut down.
-func MemberDown(device, summary string) []api.Problem {
-	return []api.Problem{{Level: api.LevelBusy, Kind: statuspage.KindSSIMemberAway, Object: device,
+func MemberDown(device, summary string) []finding.Finding {
+	return []finding.Finding{{Level: finding.Warning, Kind: statuspage.KindSSIMemberAway, Object: device,
 		Text:   "fence device " + device + " works, but a member is down: " + summary,
 		Remedy: "bring the member back when its maintenance is done"}}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 const conf = `<cluster name="c" config_version="4"><clusternodes><clusternode name="a" nodeid="1"/></clusternodes>
@@ -32,9 +33,9 @@ func edited(t *testing.T, pairs ...string) *config.Config {
 
 func TestChecks(t *testing.T) {
 	t.Parallel()
-	file := func(f File) []api.Problem { return f.Check("a", edited(t)) }
-	disk := func(s Qdiskd, q config.Quorumd) []api.Problem { return s.Check("a", &q, false) }
-	zvm := func(second string, away, down int, broken ...Failure) []api.Problem {
+	file := func(f File) []finding.Finding { return f.Check("a", edited(t)) }
+	disk := func(s Qdiskd, q config.Quorumd) []finding.Finding { return s.Check("a", &q, false) }
+	zvm := func(second string, away, down int, broken ...Failure) []finding.Finding {
 		return Devices("a", []Device{{Name: "z", Summary: "B " + second, Away: away, Down: down, Broken: broken}})
 	}
 	second := Qdiskd{DiskStatus: api.DiskStatus{Node: 2, Master: 1, State: "Running"}}
@@ -42,7 +43,7 @@ func TestChecks(t *testing.T) {
 	plain, watched := config.Quorumd{}, config.Quorumd{Watchdog: "/dev/w"}
 	for _, tc := range []struct {
 		name string
-		got  []api.Problem
+		got  []finding.Finding
 		want string
 	}{
 		{"the running file", file(File{Conf: edited(t)}), ``},
@@ -104,12 +105,12 @@ func TestAges(t *testing.T) {
 	begin := time.Unix(1797900000, 0).UTC()
 	for _, step := range []struct {
 		at, since time.Duration
-		level     api.Level
-	}{{0, 0, api.LevelBusy}, {Grace - time.Second, 0, api.LevelBusy}, {Grace, 0, api.LevelBad},
-		{time.Minute, 0, api.LevelGood},
-		{time.Hour, time.Hour, api.LevelBusy}} {
+		level     finding.Level
+	}{{0, 0, finding.Warning}, {Grace - time.Second, 0, finding.Warning}, {Grace, 0, finding.Bad},
+		{time.Minute, 0, finding.Good},
+		{time.Hour, time.Hour, finding.Warning}} {
 		var r api.NodeReport
-		if step.level != api.LevelGood {
+		if step.level != finding.Good {
 			r.Problems, r.Links = Replaced("a", []string{"luci"}), []api.LinkFault{{Link: 1, Peer: "b"}}
 		}
 		a.Date(begin.Add(step.at), &r)

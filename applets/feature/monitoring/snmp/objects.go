@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform/agentx"
 )
 
@@ -161,7 +162,7 @@ func (t *tree) health(p *statuspage.Page) {
 	for _, x := range p.Problems {
 		lines = append(lines, x.Line())
 	}
-	level := int(p.Level) + 1 // The MIB counts good, busy and bad from 1, and api.Level from 0.
+	level := p.Level.Grade() + 1 // The MIB counts good, busy and bad from 1, and Grade from 0.
 	t.scalars(haoboxStatus, 1, number(level), number(len(lines)), text(strings.Join(lines, "\n")))
 	t.scalars(haoboxStatus, haoboxCanLoseNum, list(p.CanLose)...)
 }
@@ -189,7 +190,7 @@ func (t *tree) nodes(p *statuspage.Page, hosted map[string][]string) (bits int) 
 	var in, out []string
 	for _, n := range p.Nodes {
 		row := []agentx.Value{number(nodeIsMember), text("Participating in cluster")}
-		offline := func(x api.Problem) bool { return x.Kind == statuspage.KindNodeOffline && x.Object == n.Name }
+		offline := func(x finding.Finding) bool { return x.Kind == statuspage.KindNodeOffline && x.Object == n.Name }
 		if slices.ContainsFunc(p.Problems, offline) { // also if it is off, and corosync has yet to notice
 			row = []agentx.Value{number(nodeIsAway), text("Not running")}
 			out = append(out, n.Name)

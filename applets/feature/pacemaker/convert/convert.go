@@ -27,7 +27,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/cib"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -132,7 +132,7 @@ func (m *importer) validate(text []byte) {
 		return
 	}
 	for _, issue := range config.Validate(doc, config.Options{OCF: m.agent}).Issues {
-		if issue.Severity == severity.Problem {
+		if issue.Severity == finding.Bad {
 			m.addRow(Row{Verdict: Refused, What: "cluster.conf " + issue.Path, Text: issue.Message()})
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // This file checks three rules while resource agents have lasting faults (see Defect):
@@ -198,7 +199,7 @@ func (ck *checker) watchStatus(round int) {
 		}
 		if ck.overdue(s) && ck.wanted(&st, s, x) {
 			ck.w.count("statuses in an outage")
-			if page.Level != api.LevelBad {
+			if page.Level != finding.Bad {
 				ck.lastingViolation("green means served",
 					"the status on %s is 0, and calls %s %s, which has not served steadily for %v",
 					h.name, s.name, x.State, (ck.w.sim.Now() - s.clients.troubledSince).Round(time.Second))
@@ -335,7 +336,7 @@ func (ck *checker) countGreen() {
 	if !ck.w.cfg.hasDefects() || !h.ready() {
 		return
 	}
-	if h.statusPage(h.rgmanager.Core().Report()).Level != api.LevelBad {
+	if h.statusPage(h.rgmanager.Core().Report()).Level != finding.Bad {
 		ck.w.count("green ends")
 	}
 }

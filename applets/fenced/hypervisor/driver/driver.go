@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/guestwatch"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -123,7 +123,7 @@ type Check struct {
 	// SendsPassword says that it must wait until the password was tried once: a few wrong ones may lock the user out.
 	SendsPassword bool
 	// Run returns no findings if the check does not concern the node. An error means that it could not find out.
-	Run func(ctx context.Context, env platform.Env, n Node) (Findings, error)
+	Run func(ctx context.Context, env platform.Env, n Node) (finding.List, error)
 }
 
 // Node is the machine that doctor examines.
@@ -132,21 +132,4 @@ type Node struct {
 	Conf *config.Config
 	// Name is its name in Conf, or "".
 	Name string
-}
-
-// Finding is one line of doctor's answer.
-type Finding struct {
-	Verdict severity.Level
-	// Text says what is the matter, and Fix what to do about it.
-	Text, Fix string
-	// Safe says that Fix is a command that disturbs nothing that runs.
-	Safe bool
-}
-
-// Findings are the answer of a check.
-type Findings []Finding
-
-// Add appends a finding.
-func (f *Findings) Add(v severity.Level, text, fix string) {
-	*f = append(*f, Finding{Verdict: v, Text: text, Fix: fix})
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -71,15 +71,15 @@ func (t tool) times(c *cli.Context) error {
 	return cmdline.Print(t.env.Stdout, doctor.TimesText(times))
 }
 
-// diagnose gathers the facts about this node, and judges them.
-func (t tool) diagnose(c *cli.Context) ([]doctor.Finding, error) {
+// gather collects the facts about this node.
+func (t tool) gather(c *cli.Context) (*doctor.Facts, error) {
 	// This counts the checks that still hang when Gather returns. The command exits without waiting for them.
 	var unfinished sync.WaitGroup
 	facts, err := doctor.Gather(c.Context, t.env, &unfinished)
 	if err != nil {
 		return nil, cmdline.Fail("haobox doctor: %v", err)
 	}
-	return doctor.Judge(facts), nil
+	return facts, nil
 }
 
 // examine prints the findings. With --fix, they are those that are left after the fixes.
@@ -87,26 +87,27 @@ func (t tool) examine(c *cli.Context) error {
 	if c.Bool("fix") && t.env.InFolder() { // The fixes are shell commands, which would change the real machine.
 		return cmdline.Fail("haobox doctor: --fix only works on the real machine: unset HAOBOX_ROOT")
 	}
-	findings, err := t.diagnose(c)
+	facts, err := t.gather(c)
 	if err != nil {
 		return err
 	}
-	ranFixes := c.Bool("fix") && doctor.Fix(c.Context, t.env, findings)
+	ranFixes := c.Bool("fix") && doctor.Fix(c.Context, t.env, facts, doctor.Judge(facts))
 	if ranFixes {
-		findings, err = t.diagnose(c)
+		facts, err = t.gather(c)
 		if err != nil {
 			return err
 		}
 	}
+	findings := doctor.Judge(facts)
 	if c.Bool("json") {
-		err = cmdline.PrintJSON(t.env.Stdout, findings)
+		err = cmdline.PrintJSON(t.env.Stdout, doctor.Lines(findings))
 	} else {
 		err = cmdline.Print(t.env.Stdout, doctor.Text(findings))
 	}
 	if err != nil {
 		return err
 	}
-	if doctor.Worst(findings) == severity.Problem {
+	if doctor.Worst(findings) == finding.Bad {
 		return exit.With(cmdline.ExitFailed)
 	}
 	return nil

@@ -69,7 +69,7 @@ ln -s "$2" "$1/bin/fence_zvmip"
 			"--authorize CMANAGER:SECRET --instant --quiet", bin, zvm))
 	n2.Daemon(environ(n2) + " exec " + bin + " fenced -D --join")
 
-	examine := func() (all []doctor.Finding, status int) {
+	examine := func() (all []doctor.Line, status int) {
 		t.Helper()
 		cmd := n1.Command("sh", "-c", environ(n1)+" exec "+bin+" haobox doctor --json")
 		out, err := cmd.Output()
@@ -83,18 +83,18 @@ ln -s "$2" "$1/bin/fence_zvmip"
 		return all, status
 	}
 	// has returns nil if there is such a finding.
-	has := func(all []doctor.Finding, want string) error {
+	has := func(all []doctor.Line, want string) error {
 		for _, f := range all {
-			if regexp.MustCompile(want).MatchString(string(f.Verdict) + " " + f.Check + " " + f.Text) {
+			if regexp.MustCompile(want).MatchString(f.Verdict + " " + f.Check + " " + f.Text) {
 				return nil
 			}
 		}
-		return fmt.Errorf("no finding %s in\n%s", want, doctor.Text(all))
+		return fmt.Errorf("no finding %s in\n%+v", want, all)
 	}
 	l.Eventually("both nodes are well", func() error {
 		all, status := examine()
 		if status == 1 {
-			return fmt.Errorf("problems:\n%s", doctor.Text(all))
+			return fmt.Errorf("problems:\n%+v", all)
 		}
 		return errors.Join(has(all, "^ok cluster quorate, 2 members"), has(all, "^ok members the same on n2"),
 			has(all, "^ok names this node is n1"),

@@ -18,8 +18,8 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 )
 
@@ -114,7 +114,7 @@ func (g *migration) reportCorrectedFile() {
 	c := config.Decode(g.doc)
 	report := config.Validate(g.doc, config.Options{Rules: g.machine.Rules})
 	for _, i := range report.Issues {
-		if i.Severity == severity.Problem {
+		if i.Severity == finding.Bad {
 			g.rows = append(g.rows,
 				Row{
 					Verdict: Wrong, Line: i.Pos.Line, What: strings.TrimPrefix(i.Path, "/cluster/"), Text: i.Message(),

@@ -5,38 +5,31 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/statuspage"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // here is the name of this node in the texts of package selfcheck.
 const here = "this node"
 
-// problems adds problems in the form that "haobox status" uses, all with the verdict v.
-func (r *report) problems(v severity.Level, all []api.Problem) {
-	for _, x := range all {
-		r.add(v, x.Text, x.Remedy)
-	}
-}
-
 // checkDaemons warns of daemons on this machine whose program was replaced after their start, and of members whose
 // node API does not answer. It returns the text of its "ok" line, which is "" because it has none.
-func checkDaemons(f *Facts, r *report) string {
+func checkDaemons(f *Facts, r *finding.List) string {
 	// If "haobox status" reports replaced programs, withProblems adds that, and it must not appear twice.
-	if !slices.ContainsFunc(f.Problems, func(x api.Problem) bool { return x.Kind == statuspage.KindProgramReplaced }) {
-		r.problems(severity.Warning, selfcheck.Replaced(here, f.Replaced))
+	replaced := func(x finding.Finding) bool { return x.Kind == statuspage.KindProgramReplaced }
+	if !slices.ContainsFunc(f.Problems, replaced) {
+		r.AddAs(finding.Warning, selfcheck.Replaced(here, f.Replaced)...)
 	}
 	for _, fault := range f.Unreachable {
-		r.add(severity.Warning, fault,
+		r.Add(finding.Warning, fault,
 			"fix that before you change the cluster; fencing and failover do not need it")
 	}
 	return ""
 }
 
 // ownChecks names, for a kind of problem of "haobox status", the doctor's check that finds it too, in more detail.
-var ownChecks = map[api.ProblemKind]string{
+var ownChecks = map[finding.Kind]finding.Kind{
 	statuspage.KindConfigNotInForce: "config",
 	statuspage.KindConfigsDiffer:    "members",
 	statuspage.KindNoSecretKey:      "corosync",
@@ -49,30 +42,31 @@ var ownChecks = map[api.ProblemKind]string{
 
 // withProblems adds the problems of "haobox status" to the findings of the checks, so that both commands agree. A
 // problem that a check has found too keeps that check's line, at the worse of the two verdicts.
-func withProblems(all []Finding, f *Facts) []Finding {
-	r := report{check: "status"}
+func withProblems(all []finding.Finding, f *Facts) []finding.Finding {
+	const kind = "status"
+	var added []finding.Finding
 	for _, x := range f.Problems {
-		verdict := severity.Warning
+		verdict := finding.Warning
 		if statuspage.Fails(x) {
-			verdict = severity.Problem
+			verdict = finding.Bad
 		}
 		// A check may have found the problem in the same words (same), or in its own words (told).
-		same := slices.IndexFunc(all, func(o Finding) bool { return o.Text == x.Text })
-		told := slices.ContainsFunc(all, func(o Finding) bool {
-			return o.Check == ownChecks[x.Kind] && o.Verdict == verdict && strings.Contains(o.Text, x.Object)
+		same := slices.IndexFunc(all, func(o finding.Finding) bool { return o.Text == x.Text })
+		told := slices.ContainsFunc(all, func(o finding.Finding) bool {
+			return o.Kind == ownChecks[x.Kind] && o.Level == verdict && strings.Contains(o.Text, x.Object)
 		})
 		reported := same >= 0 || told
 		switch {
 		// A warning from the check is raised to a problem. Otherwise a line that is there already stays as it is.
-		case same >= 0 && verdict == severity.Problem:
-			all[same].Verdict, all[same].Fix = verdict, cmp.Or(all[same].Fix, x.Remedy)
-		case !reported && x.Level != api.LevelGood:
-			r.add(verdict, x.Text, x.Remedy)
+		case same >= 0 && verdict == finding.Bad:
+			all[same].Level, all[same].Remedy = verdict, cmp.Or(all[same].Remedy, x.Remedy)
+		case !reported && x.Level != finding.Good:
+			added = append(added, finding.Finding{Level: verdict, Kind: kind, Text: x.Text, Remedy: x.Remedy})
 		}
 	}
 	// Without any report from a node, the lack of problems proves nothing.
 	if len(f.Problems) == 0 && len(f.Reports) > 0 {
-		r.add(severity.OK, `"haobox status" shows no problems`, "")
+		added = append(added, finding.Finding{Kind: kind, Text: `"haobox status" shows no problems`})
 	}
-	return append(r.all, all...)
+	return append(added, all...)
 }

@@ -6,7 +6,7 @@ import (
 
 	"github.com/haobox/haobox/applets/rgmanager/state"
 	"github.com/haobox/haobox/conf/whatif"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // checkDisasters says whether the cluster survives the loss of each site, host and link. For a running cluster it
@@ -15,7 +15,7 @@ import (
 // A loss that the cluster does not survive is a warning only if the nodes are spread over several places
 // (Conf.Spread). If all nodes are at one place, nobody expects the cluster to survive its loss, so that is only a note
 // in the returned text.
-func checkDisasters(f *Facts, r *report) string {
+func checkDisasters(f *Facts, r *finding.List) string {
 	if f.Conf == nil {
 		return ""
 	}
@@ -42,7 +42,7 @@ func checkDisasters(f *Facts, r *report) string {
 		if a.Survives || !f.Conf.Spread(a) {
 			notes = append(notes, "the cluster "+a.Clause())
 		} else {
-			r.add(severity.Warning, "the cluster "+a.Clause(), "")
+			r.Add(finding.Warning, "the cluster "+a.Clause(), "")
 		}
 	}
 	return strings.Join(notes, "; ")

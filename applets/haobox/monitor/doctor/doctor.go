@@ -10,12 +10,12 @@
 package doctor
 
 import (
+	"cmp"
 	"io/fs"
 	"net/netip"
 	"slices"
 	"time"
 
-	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/applets/fenced/ondemand"
 	"github.com/haobox/haobox/applets/rgmanager/agents/qeth"
 	"github.com/haobox/haobox/conf/config"
@@ -27,26 +27,12 @@ import (
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/statuspage"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // Limit is how long a caller should allow for Gather. It outlasts the slowest question, so that a device that hangs
 // costs one finding and not all.
 const Limit = 2 * time.Minute
-
-// Finding is one line of the answer.
-type Finding struct {
-	Verdict severity.Level `json:"verdict"`
-	Check   string         `json:"check"`
-	Text    string         `json:"text"`
-	// Fix says what to do; "" if there is nothing.
-	Fix string `json:"fix,omitempty"`
-	// Safe says that Fix is a command that disturbs nothing that runs.
-	Safe bool `json:"safe,omitempty"`
-	// Open is nil unless the finding is about closed ports. Then --fix opens the ports of this zone through firewalld,
-	// instead of running Fix.
-	Open *Zone `json:"-"`
-}
 
 // Facts describes a machine. Unless a part is listed in Unanswered, its zero value is a
 // real answer, such as a missing file or module.
@@ -98,7 +84,7 @@ type Facts struct {
 	// Reports holds what the nodes say about themselves.
 	Reports []api.NodeReport
 	// Problems are those of "haobox status". There are none while the daemons of this node are stopped.
-	Problems []api.Problem
+	Problems []finding.Finding
 	// Remarks are those of "haobox status", such as the differences between the nodes of a service.
 	Remarks []statuspage.Remark
 	// Promises are the answers of "haobox status" on which losses the cluster would survive, or nil.
@@ -149,7 +135,7 @@ type Facts struct {
 	// Guest is the name of this z/VM guest, or "" elsewhere.
 	Guest string
 	// FromDrivers has what the checks of the hypervisors' drivers have found, by their names.
-	FromDrivers map[string]driver.Findings
+	FromDrivers map[string]finding.List
 
 	// Fencing holds the answers of the fence methods that were checked.
 	Fencing []ondemand.MethodResult
@@ -166,7 +152,7 @@ type Facts struct {
 	// Volumes are the lvm resources.
 	Volumes []Volume
 	// Rivals is what starts resources outside the cluster, here and on the other nodes.
-	Rivals []api.Finding
+	Rivals []finding.Finding
 
 	// Disks lists the devices with the quorum disk's label, or the one that cluster.conf names.
 	Disks []Disk
@@ -211,7 +197,7 @@ type Disk struct {
 // text only if run has added nothing; with "", there is no such line.
 type check struct {
 	name string
-	run  func(f *Facts, r *report) string
+	run  func(f *Facts, r *finding.List) string
 }
 
 // checks lists all checks.
@@ -223,7 +209,7 @@ var checks = slices.Concat([]check{
 	{"daemons", checkDaemons},
 	{"names", checkNames},
 	{"ports", checkPorts},
-	{"firewall", checkFirewall},
+	{firewallCheck, checkFirewall},
 	{"clients", checkServicePorts},
 	{"qeth", checkQeth},
 	{"clock", checkClock},
@@ -244,53 +230,33 @@ var checks = slices.Concat([]check{
 	{"selinux", checkSELinux},
 })
 
-// report collects what one check finds.
-type report struct {
-	check string
-	all   []Finding
-}
-
-func (r *report) add(v severity.Level, text, fix string) {
-	r.all = append(r.all, Finding{Verdict: v, Check: r.check, Text: text, Fix: fix})
-}
-
-// addSafe is add with a command that may be run at any time.
-func (r *report) addSafe(v severity.Level, text, command string) {
-	r.all = append(r.all, Finding{Verdict: v, Check: r.check, Text: text, Fix: command, Safe: true})
-}
-
-// Judge runs all checks, and returns the worst findings first.
-func Judge(f *Facts) []Finding {
-	var all []Finding
-	for _, row := range checks {
-		r := &report{check: row.name}
-		why, unanswered := f.Unanswered[row.name]
-		if unanswered {
-			r.add(severity.Unknown, why, "")
+// Judge runs all checks, and returns the worst findings first. The kind of a finding is the name of its check.
+func Judge(f *Facts) []finding.Finding {
+	var all []finding.Finding
+	for _, c := range checks {
+		var found finding.List
+		if why, unanswered := f.Unanswered[c.name]; unanswered {
+			found.Add(finding.Unknown, why, "")
 		} else {
-			fine := row.run(f, r)
-			if len(r.all) == 0 && fine != "" {
-				r.add(severity.OK, fine, "")
+			fine := c.run(f, &found)
+			if len(found) == 0 && fine != "" {
+				found.Add(finding.Good, fine, "")
 			}
 		}
-		all = append(all, r.all...)
+		for _, x := range found {
+			x.Kind = finding.Kind(c.name)
+			all = append(all, x)
+		}
 	}
 	all = withProblems(all, f) // This adds what "haobox status" shows, so that both commands agree.
-	var out []Finding
-	for _, v := range [...]severity.Level{severity.Problem, severity.Warning, severity.Unknown, severity.OK} {
-		for _, finding := range all {
-			if finding.Verdict == v {
-				out = append(out, finding)
-			}
-		}
-	}
-	return out
+	slices.SortStableFunc(all, func(a, b finding.Finding) int { return cmp.Compare(b.Level, a.Level) })
+	return all
 }
 
 // Worst returns the worst verdict among the findings of Judge, which has put it first.
-func Worst(all []Finding) severity.Level {
+func Worst(all []finding.Finding) finding.Level {
 	if len(all) == 0 {
-		return severity.OK
+		return finding.Good
 	}
-	return all[0].Verdict
+	return all[0].Level
 }

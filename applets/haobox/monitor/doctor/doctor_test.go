@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/applets/fenced/ondemand"
 	"github.com/haobox/haobox/applets/rgmanager/agents/qeth"
 	"github.com/haobox/haobox/conf/config"
@@ -19,7 +18,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/statuspage"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 const conf = `<cluster name="Z" config_version="4">
@@ -54,7 +53,7 @@ func parse(t *testing.T, text string) *config.Config {
 // healthy is a node of a cluster on z/VM with which nothing is wrong.
 func healthy(t *testing.T) *Facts {
 	one, two := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2")
-	fine := driver.Findings{{Verdict: severity.OK}}
+	fine := finding.List{{Level: finding.Good}}
 	return &Facts{
 		Unanswered: map[string]string{}, Host: "cnode1", Arch: "s390x", File: config.Path, Mode: 0o600,
 		Conf: parse(t, conf), Running: parse(t, conf),
@@ -75,7 +74,7 @@ func healthy(t *testing.T) *Facts {
 			{Interface: "encf500", Bus: "0.0.f500", Address: netip.MustParseAddr("10.0.0.9"), Enabled: true},
 		},
 		Loaded: map[string]bool{"af_iucv": true}, Installed: map[string]bool{"xfs": true}, Guest: "GUEST1",
-		FromDrivers: map[string]driver.Findings{
+		FromDrivers: map[string]finding.List{
 			"zvm": fine, "ssi": fine, "directory": fine, "libvirt": fine, "tls": fine, "machine": fine,
 		},
 		Fencing: []ondemand.MethodResult{{Node: "cnode1", Method: 1}, {Node: "cnode2", Method: 1}},
@@ -95,7 +94,7 @@ func TestJudge_Healthy(t *testing.T) {
 	all := Judge(healthy(t))
 	text := Text(all)
 	// The check qdevice has no row beside a quorum disk, and neither has differences without any.
-	if Worst(all) != severity.OK || len(all) != len(checks)-2 || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
+	if Worst(all) != finding.Good || len(all) != len(checks)-2 || !strings.HasSuffix(text, "\n\nNothing is wrong.\n") {
 		t.Errorf("%d checks of a healthy node gave:\n%s", len(checks), text)
 	}
 	if want := "quorum-disk  /dev/dasde1 with the label QDISK\n"; !strings.Contains(text, want) {
@@ -162,7 +161,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			`^problem cluster .* has no quorum.* -> .*"haobox status" shows whether .* without cnode2$`},
 		{"no quorum, and the daemons have advice", plant(func(f *Facts) {
 			f.Status.Quorate, f.Status.Nodes[1].State = false, cluster.NodeDead
-			f.Problems = []api.Problem{{Kind: "no-quorum", Text: "it has no quorum", Remedy: "their advice"}}
+			f.Problems = []finding.Finding{{Kind: "no-quorum", Text: "it has no quorum", Remedy: "their advice"}}
 		}), `^problem cluster it has no quorum -> their advice$`},
 		{"a node that is away", plant(func(f *Facts) { f.Status.Nodes[1].State = cluster.NodeDead }),
 			`^warning cluster cnode2 is offline -> `},
@@ -224,7 +223,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"no list of modules", plant(func(f *Facts) { f.Installed = nil }),
 			`^unknown kernel cannot tell whether this kernel has xfs`},
 		{"what a driver has found", plant(func(f *Facts) {
-			f.FromDrivers["machine"] = driver.Findings{{Verdict: severity.Warning, Text: "X", Fix: "Y", Safe: true}}
+			f.FromDrivers["machine"] = finding.List{{Level: finding.Warning, Text: "X", Remedy: "Y", Safe: true}}
 		}), `^warning machine X -> Y safe$`},
 		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"),
 			`^problem fencing cnode1 and cnode2 cannot be fenced by method 1: ` +
@@ -259,7 +258,7 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			plant(func(f *Facts) { f.Volumes[0].Fault = "HA LVM:  LVM has no system ID; set one" }),
 			`^problem lvm lvm:data: LVM has no system ID -> set one$`},
 		{"a unit that is enabled", plant(func(f *Facts) {
-			f.Rivals = []api.Finding{{Verdict: severity.Warning, Text: "a is enabled", Fix: "disable it"}}
+			f.Rivals = []finding.Finding{{Level: finding.Warning, Text: "a is enabled", Remedy: "disable it"}}
 		}),
 			`^warning resources a is enabled -> disable it$`},
 		{"no quorum disk", plant(func(f *Facts) { f.Disks = nil }),
@@ -284,16 +283,16 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"an old daemon", plant(func(f *Facts) { f.Replaced = []string{"ricci"} }),
 			`^warning daemons .* still running as ricci -> .*haobox-restart`},
 		{"what makes status yellow", plant(func(f *Facts) {
-			f.Problems = []api.Problem{{Level: api.LevelBusy, Kind: statuspage.KindNodeStandby, Text: "standby"}}
+			f.Problems = []finding.Finding{{Level: finding.Warning, Kind: statuspage.KindNodeStandby, Text: "standby"}}
 		}), `^warning status standby -> $`},
 		{"what makes it red", plant(func(f *Facts) {
-			f.Problems = []api.Problem{{Level: api.LevelBad, Kind: statuspage.KindServiceDown, Text: "web is stopped"}}
+			f.Problems = finding.List{{Level: finding.Bad, Kind: statuspage.KindServiceDown, Text: "web is stopped"}}
 		}), `^problem status web is stopped -> $`},
 		{"what its own check has missed", plant(func(f *Facts) {
-			f.Problems = []api.Problem{{Level: api.LevelBad, Kind: statuspage.KindFencingBroken, Text: "no fencing"}}
+			f.Problems = finding.List{{Level: finding.Bad, Kind: statuspage.KindFencingBroken, Text: "no fencing"}}
 		}), `^problem status no fencing -> $`},
 		{"what its own check only warns of", plant(func(f *Facts) {
-			f.Unreachable, f.Problems = []string{"same"}, []api.Problem{{Level: api.LevelBad, Text: "same"}}
+			f.Unreachable, f.Problems = []string{"same"}, []finding.Finding{{Level: finding.Bad, Text: "same"}}
 		}), `^problem daemons same -> `},
 		{"nowayout", plant(func(f *Facts) { f.Watchdog.NoWayOut = true }),
 			`^problem watchdog .*options diag288_wdt nowayout=0`},
@@ -315,8 +314,8 @@ func TestJudge_PlantedFaults(t *testing.T) {
 			all := Judge(f)
 			var bad []string
 			for _, x := range all {
-				if x.Verdict != severity.OK {
-					line := string(x.Verdict) + " " + x.Check + " " + x.Text + " -> " + x.Fix
+				if x.Level != finding.Good {
+					line := x.Level.Verdict() + " " + string(x.Kind) + " " + x.Text + " -> " + x.Remedy
 					if x.Safe {
 						line += " safe"
 					}

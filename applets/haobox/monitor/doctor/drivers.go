@@ -11,7 +11,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/statuspage"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -25,7 +25,7 @@ func driverChecks() (all []driver.Check) {
 }
 
 // examineMachine checks that this machine is the one that the other nodes would switch off.
-func examineMachine(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+func examineMachine(ctx context.Context, env platform.Env, n driver.Node) (f finding.List, _ error) {
 	// Devices is also nil for a node that the configuration lacks.
 	if n.Conf == nil || n.Conf.Node(n.Name).Devices() == nil {
 		return nil, nil
@@ -41,17 +41,17 @@ func examineMachine(ctx context.Context, env platform.Env, n driver.Node) (f dri
 	}
 	switch {
 	case verdict.Err() != nil:
-		f.Add(severity.Problem, verdict.Fault, verdict.Remedy)
+		f.Add(finding.Bad, verdict.Fault, verdict.Remedy)
 	case verdict.Pending: // The guest has booted at a new location, which is not yet known to be one of its systems.
-		f.Add(severity.Warning, text, "make the SMAPI server of this guest's z/VM system reachable")
+		f.Add(finding.Warning, text, "make the SMAPI server of this guest's z/VM system reachable")
 	default:
-		f.Add(severity.OK, text, "")
+		f.Add(finding.Good, text, "")
 	}
 	return f, nil
 }
 
 // examineCertificates checks the certificates that the fence devices need.
-func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (f driver.Findings, _ error) {
+func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (f finding.List, _ error) {
 	if n.Conf == nil {
 		return nil, nil
 	}
@@ -64,15 +64,15 @@ func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (
 		}
 	}
 	for _, problem := range selfcheck.Certificates(env.Clock.Now(), all) {
-		verdict := severity.Problem
+		verdict := finding.Bad
 		if problem.Kind == statuspage.KindCertificateExpires {
-			verdict = severity.Warning
+			verdict = finding.Warning
 		}
 		f.Add(verdict, problem.Text, problem.Remedy)
 	}
 	if f == nil && expiries != nil {
 		first := slices.MinFunc(expiries, time.Time.Compare)
-		f.Add(severity.OK,
+		f.Add(finding.Good,
 			"the certificates that fencing needs are valid until "+first.UTC().Format(time.DateOnly), "")
 	}
 	return f, nil
@@ -82,11 +82,8 @@ func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (
 // so the check only copies them into the report.
 func driverRows() (rows []check) {
 	for _, c := range driverChecks() {
-		rows = append(rows, check{c.Name, func(f *Facts, r *report) string {
-			for _, x := range f.FromDrivers[c.Name] {
-				r.all = append(r.all,
-					Finding{Verdict: x.Verdict, Check: c.Name, Text: x.Text, Fix: x.Fix, Safe: x.Safe})
-			}
+		rows = append(rows, check{c.Name, func(f *Facts, r *finding.List) string {
+			*r = append(*r, f.FromDrivers[c.Name]...)
 			return "" // The findings include their own "ok" line, so the report needs no default one.
 		}})
 	}

@@ -43,6 +43,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -92,7 +93,7 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	}
 	base := &Facts{
 		Unanswered: map[string]string{}, Host: hostname, Arch: runtime.GOARCH, Local: host.Local(),
-		Program: "/usr/sbin/haobox", FromDrivers: map[string]driver.Findings{},
+		Program: "/usr/sbin/haobox", FromDrivers: map[string]finding.List{},
 	}
 	e.readConfig(ctx, base)
 	base.Guest = machineid.Read(e.env.FS).ZVMGuest()

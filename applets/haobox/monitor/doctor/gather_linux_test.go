@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
@@ -100,10 +101,10 @@ func TestFix(t *testing.T) {
 	dir := t.TempDir()
 	var said bytes.Buffer
 	env := platform.Env{Stderr: &said, Runner: proc.Runner{}}
-	ran := Fix(t.Context(), env, []Finding{
-		{Text: "unsafe", Fix: "touch " + dir + "/unsafe"},
-		{Text: "one is missing", Fix: "touch " + dir + "/safe", Safe: true},
-		{Text: "hopeless", Fix: "echo no way; exit 1", Safe: true},
+	ran := Fix(t.Context(), env, new(Facts), []finding.Finding{
+		{Text: "unsafe", Remedy: "touch " + dir + "/unsafe"},
+		{Text: "one is missing", Remedy: "touch " + dir + "/safe", Safe: true},
+		{Text: "hopeless", Remedy: "echo no way; exit 1", Safe: true},
 	})
 	files, err := os.ReadDir(dir)
 	if err != nil || !ran || len(files) != 1 || files[0].Name() != "safe" {

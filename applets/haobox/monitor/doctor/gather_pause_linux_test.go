@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -28,12 +29,12 @@ func TestStoragePause(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f, r := &Facts{Conf: &config.Config{Storage: config.Storage{MaxPause: time.Minute}}}, &report{}
+	f, r := &Facts{Conf: &config.Config{Storage: config.Storage{MaxPause: time.Minute}}}, new(finding.List)
 	f.DiskTimeouts = slices.Concat(transportTimeouts(files), dasdTimeouts(files),
 		multipathTimeouts("a on\nb off\nc -\nd 4 chk\ne 24 chk\nf 10 sec\n"))
 	checkStoragePause(f, r)
 	var got []string
-	for _, x := range r.all {
+	for _, x := range *r {
 		got = append(got, x.Text)
 	}
 	const but = " s, but the storage may pause for 60 s"

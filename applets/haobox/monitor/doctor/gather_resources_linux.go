@@ -8,9 +8,9 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/catalog"
 	"github.com/haobox/haobox/applets/rgmanager/rivals"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform/proc"
 )
 
@@ -34,7 +34,7 @@ func (e examiner) resources(ctx context.Context, f *Facts) (answer, error) {
 }
 
 // databases has the agents of replicated databases examine their servers on this node.
-func (e examiner) databases(ctx context.Context, f *Facts) (found []api.Finding) {
+func (e examiner) databases(ctx context.Context, f *Facts) (found []finding.Finding) {
 	m := agents.Machine{AsUser: proc.As, IsRoot: os.Geteuid() == 0}
 	for _, k := range catalog.Kinds() {
 		if k.Diagnose == nil {

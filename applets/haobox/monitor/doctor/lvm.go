@@ -3,7 +3,7 @@ package doctor
 import (
 	"strings"
 
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // Volume is what the resource agent lvm reports about one of its resources on this machine.
@@ -16,13 +16,13 @@ type Volume struct {
 
 // checkVolumes adds a problem to r for each faulty volume group that moves with a service. It returns the text for the
 // case that all is well, which the caller shows only if r has stayed empty.
-func checkVolumes(f *Facts, r *report) string {
+func checkVolumes(f *Facts, r *finding.List) string {
 	var fine []string
 	for _, v := range f.Volumes {
 		if v.Fault != "" {
 			// The prefix is that of the agent's error messages, and means nothing to the reader of this report.
 			text, fix, _ := strings.Cut(strings.TrimPrefix(v.Fault, "HA LVM:  "), "; ")
-			r.add(severity.Problem, v.Resource+": "+text, fix)
+			r.Add(finding.Bad, v.Resource+": "+text, fix)
 		}
 		fine = append(fine, v.Resource+" is protected by "+v.Guard)
 	}

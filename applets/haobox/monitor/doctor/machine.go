@@ -18,8 +18,8 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
@@ -48,7 +48,7 @@ func (f *Facts) fenceAgents() (names []string) {
 
 // checkKernel checks the modules that cluster.conf needs. The kernel loads them itself
 // when they are used.
-func checkKernel(f *Facts, r *report) string {
+func checkKernel(f *Facts, r *finding.List) string {
 	needed := []string{}
 	need := func(module, why string) {
 		if slices.Contains(needed, module) {
@@ -59,11 +59,11 @@ func checkKernel(f *Facts, r *report) string {
 			return
 		}
 		if f.Installed == nil {
-			r.add(severity.Unknown,
+			r.Add(finding.Unknown,
 				fmt.Sprintf("cannot tell whether this kernel has %s, which %s needs: "+
 					"there is no list of its modules in /lib/modules", module, why), "")
 		} else {
-			r.add(severity.Problem, fmt.Sprintf("this kernel has no %s, which %s needs", module, why),
+			r.Add(finding.Bad, fmt.Sprintf("this kernel has no %s, which %s needs", module, why),
 				"install this kernel's extra modules (kernel-modules-extra, linux-modules-extra), "+
 					"or boot the kernel that is installed")
 		}
@@ -190,12 +190,12 @@ func (f *Facts) methodFaults() (faults []methodFault) {
 }
 
 // checkFencing judges the answers of the fence methods.
-func checkFencing(f *Facts, r *report) string {
+func checkFencing(f *Facts, r *finding.List) string {
 	if f.Conf == nil {
 		return ""
 	}
 	for _, x := range f.methodFaults() {
-		r.add(severity.Problem, fmt.Sprintf("%s cannot be fenced by method %d: %s", list(x.nodes), x.method, x.why),
+		r.Add(finding.Bad, fmt.Sprintf("%s cannot be fenced by method %d: %s", list(x.nodes), x.method, x.why),
 			x.fix)
 	}
 	tested, skipped := len(f.Fencing), 0
@@ -210,7 +210,7 @@ func checkFencing(f *Facts, r *report) string {
 	}
 	if tested < methods {
 		why := cmp.Or(f.FencingStopped, "fence_check ended early")
-		r.add(severity.Unknown,
+		r.Add(finding.Unknown,
 			fmt.Sprintf("%d of %s for fencing could not be tested: %s",
 				methods-tested, phrase.Count(methods, "method"), why), "haobox fence check")
 	}
@@ -292,7 +292,7 @@ const dlmControld = "/usr/sbin/dlm_controld"
 // supportFile is a file that alerts or shared storage need, and what to say without it.
 type supportFile struct {
 	file      string
-	verdict   severity.Level
+	verdict   finding.Level
 	text, fix string
 }
 
@@ -305,12 +305,12 @@ func (f *Facts) supportFiles() (out []supportFile) {
 	for _, a := range f.Conf.Alerts() {
 		if file := selfcheck.AlertFile(a); file != "" {
 			x := selfcheck.AlertsMissing(here, []config.Alert{a})[0]
-			out = append(out, supportFile{file, severity.Warning, x.Text, x.Remedy})
+			out = append(out, supportFile{file, finding.Warning, x.Text, x.Remedy})
 		}
 	}
 	for _, name := range f.Conf.NamedSecrets() {
 		x := selfcheck.SecretsMissing(here, []string{name})[0]
-		out = append(out, supportFile{secrets.Dir + "/" + name, severity.Problem, x.Text, x.Remedy})
+		out = append(out, supportFile{secrets.Dir + "/" + name, finding.Bad, x.Text, x.Remedy})
 	}
 	gfs2 := slices.ContainsFunc(f.resourceSet().Resources, func(r *resource.Resource) bool {
 		return r.Value("fstype") == "gfs2" && !strings.Contains(r.Value("options"), "lock_nolock")
@@ -318,11 +318,11 @@ func (f *Facts) supportFiles() (out []supportFile) {
 	clvmd := f.Conf.Doc.Root.Child("clvmd") != nil
 	if gfs2 || clvmd {
 		out = append(out,
-			supportFile{dlmControld, severity.Problem, "shared storage needs dlm_controld, which is not installed",
+			supportFile{dlmControld, finding.Bad, "shared storage needs dlm_controld, which is not installed",
 				"install the package dlm (SUSE: libdlm, Debian: dlm-controld)"})
 	}
 	unit := func(name string) supportFile {
-		return supportFile{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", severity.Warning,
+		return supportFile{"/etc/systemd/system/haobox-cluster.target.wants/" + name + ".service", finding.Warning,
 			name + " is not enabled: shared storage does not start and stop with the cluster",
 			"systemctl enable " + name}
 	}
@@ -336,34 +336,34 @@ func (f *Facts) supportFiles() (out []supportFile) {
 }
 
 // checkAgents checks the programs for fence devices and resources.
-func checkAgents(f *Facts, r *report) string {
+func checkAgents(f *Facts, r *finding.List) string {
 	if f.Conf == nil {
 		return ""
 	}
 	for _, d := range f.Conf.FenceDevices {
 		if why := f.Agents[d.Agent]; why != "" {
-			r.add(severity.Problem, fmt.Sprintf("fence device %s cannot work: there is no agent %s (%s)", d.Name,
+			r.Add(finding.Bad, fmt.Sprintf("fence device %s cannot work: there is no agent %s (%s)", d.Name,
 				d.Agent, why),
 				"install the package that provides it (fence-agents)")
 		}
 	}
 	for _, n := range Needs(f.resourceSet()) {
 		if !f.Files[n.File] {
-			r.add(severity.Problem,
+			r.Add(finding.Bad,
 				fmt.Sprintf("%s:%s cannot start on this node: there is no %s",
 					n.Resource.Rule.Type, n.Resource.Name(), n.File), n.Fix)
 		}
 	}
 	for _, h := range f.supportFiles() {
 		if !f.Files[h.file] {
-			r.add(h.verdict, h.text, h.fix)
+			r.Add(h.verdict, h.text, h.fix)
 		}
 	}
 	return strings.Join(append([]string{"all are installed"}, f.OptInHints...), "; ")
 }
 
 // checkQuorumDisk checks the disk of quorumd.
-func checkQuorumDisk(f *Facts, r *report) string {
+func checkQuorumDisk(f *Facts, r *finding.List) string {
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return ""
 	}
@@ -380,7 +380,7 @@ func checkQuorumDisk(f *Facts, r *report) string {
 		}
 		// The colon is dropped if no DiskFault follows it.
 		text := strings.TrimSuffix("there is no quorum disk "+what+" on this machine: "+f.DiskFault, ": ")
-		r.add(severity.Problem, text,
+		r.Add(finding.Bad, text,
 			fix+"; if the disk is new, label it on one node: mkqdisk -c DEVICE -l LABEL")
 		return ""
 	}
@@ -389,13 +389,13 @@ func checkQuorumDisk(f *Facts, r *report) string {
 		for _, d := range f.Disks {
 			all = append(all, d.Path)
 		}
-		r.add(severity.Problem, fmt.Sprintf("%s are all quorum disks %s: nodes may use different ones", list(all),
+		r.Add(finding.Bad, fmt.Sprintf("%s are all quorum disks %s: nodes may use different ones", list(all),
 			what),
 			"give the wrong one another label with mkqdisk")
 	}
 	for _, d := range f.Disks {
 		if d.Bus != "" && !d.AtBoot { // Only a disk with a bus ID of IBM Z has to be brought online.
-			r.addSafe(severity.Warning,
+			r.AddSafe(finding.Warning,
 				fmt.Sprintf("the quorum disk %s (%s) is online now, but not after the next boot", d.Path, d.Bus),
 				"chzdev --enable --persistent "+d.Type+" "+d.Bus)
 		}
@@ -405,12 +405,12 @@ func checkQuorumDisk(f *Facts, r *report) string {
 }
 
 // checkDiskLinks checks the other guests' links to the quorum disk.
-func checkDiskLinks(f *Facts, r *report) string {
+func checkDiskLinks(f *Facts, r *finding.List) string {
 	switch {
 	case f.Unlinked == nil: // z/VM was not asked. An empty list means that all guests have the link.
 		return ""
 	case len(f.Unlinked) > 0:
-		r.add(severity.Problem,
+		r.Add(finding.Bad,
 			fmt.Sprintf("the %s %s %s no link to the quorum disk",
 				verb(f.Unlinked, "guest", "guests"), list(f.Unlinked), verb(f.Unlinked, "has", "have")),
 			"add a LINK statement with mode MW to "+verb(f.Unlinked, "its directory entry", "their directory entries"))
@@ -420,23 +420,23 @@ func checkDiskLinks(f *Facts, r *report) string {
 
 // checkSELinux checks the label of the program: systemd cannot start one that was moved
 // here from a home folder. It also checks that dlm_controld may ask fenced.
-func checkSELinux(f *Facts, r *report) string {
+func checkSELinux(f *Facts, r *finding.List) string {
 	if f.SELinux == "" {
 		return ""
 	}
-	verdict := severity.Warning
+	verdict := finding.Warning
 	if f.SELinux == "enforcing" {
-		verdict = severity.Problem
+		verdict = finding.Bad
 	}
 	if f.ConfinedDLM {
-		r.add(verdict,
+		r.Add(verdict,
 			"SELinux prevents dlm_controld from asking fenced: GFS2 and lvmlockd stay blocked after a node fails",
 			"install the package haobox-selinux")
 	}
 	parts := strings.Split(f.Label, ":") // A label is USER:ROLE:TYPE:LEVEL.
 	wrongType := len(parts) > 2 && parts[2] != "bin_t" && !strings.HasSuffix(parts[2], "_exec_t")
 	if wrongType {
-		r.addSafe(verdict,
+		r.AddSafe(verdict,
 			fmt.Sprintf("SELinux prevents systemd from starting %s: it has the type %s", f.Program, parts[2]),
 			"restorecon -F -v "+shell.Word(f.Program))
 	}

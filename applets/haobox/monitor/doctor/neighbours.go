@@ -11,7 +11,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // SBD is what this node's sbd does, if a fence method of the node relies on it.
@@ -23,37 +23,37 @@ type SBD struct {
 }
 
 // checkSBD checks that a poison pill ends this node, and the others as far as they report it.
-func checkSBD(f *Facts, r *report) string {
+func checkSBD(f *Facts, r *finding.List) string {
 	// A node is unguarded if a poison pill might not end it.
-	unguarded := slices.DeleteFunc(statuspage.Reported(f.Reports), func(x api.Problem) bool {
+	unguarded := slices.DeleteFunc(statuspage.Reported(f.Reports), func(x finding.Finding) bool {
 		return x.Kind != statuspage.KindUnguarded
 	})
-	r.problems(severity.Problem, unguarded)
+	r.AddAs(finding.Bad, unguarded...)
 	switch s := f.SBD; {
 	case s == nil: // No fence method of this node uses sbd.
 		return ""
 	case !s.Enabled:
-		r.addSafe(severity.Problem, "sbd does not start with corosync, so this node gets no services after a boot",
+		r.AddSafe(finding.Bad, "sbd does not start with corosync, so this node gets no services after a boot",
 			"systemctl enable sbd")
 	case s.Fault != "" && f.Status == nil:
-		r.add(severity.Warning, "sbd cannot be checked while corosync is not running", "")
+		r.Add(finding.Warning, "sbd cannot be checked while corosync is not running", "")
 	case s.Fault != "":
-		r.problems(severity.Problem, []api.Problem{statuspage.Unguarded(here, s.Fault)})
+		r.AddAs(finding.Bad, statuspage.Unguarded(here, s.Fault))
 	}
 	return "sbd watches the slot of this node, and has a watchdog"
 }
 
 // checkQdevice checks that this node can use the quorum device on the network, and that all members have its votes.
-func checkQdevice(f *Facts, r *report) string {
+func checkQdevice(f *Facts, r *finding.List) string {
 	if f.Conf == nil || f.Conf.Qdevice == nil {
 		return ""
 	}
 	if f.QnetdFault != "" {
-		r.add(severity.Problem, "this node cannot use the quorum device: "+f.QnetdFault, "")
+		r.Add(finding.Bad, "this node cannot use the quorum device: "+f.QnetdFault, "")
 	}
 	if f.Status == nil {
 		return "corosync-qnetd answers on " + f.Conf.Qdevice.Host
 	}
-	r.problems(severity.Problem, statuspage.Qdevice(api.FromCluster(*f.Status, f.Conf)))
+	r.AddAs(finding.Bad, statuspage.Qdevice(api.FromCluster(*f.Status, f.Conf))...)
 	return "all members have the votes of " + f.Conf.Qdevice.Host
 }

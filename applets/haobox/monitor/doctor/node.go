@@ -24,20 +24,20 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon/selfcheck"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/internal/util/severity"
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
 // checkConfig checks cluster.conf on this node.
-func checkConfig(f *Facts, r *report) string {
+func checkConfig(f *Facts, r *finding.List) string {
 	switch {
 	case f.Conf == nil && f.Fault == "":
-		r.add(severity.Warning, "there is no "+f.File+": only this machine was checked",
+		r.Add(finding.Warning, "there is no "+f.File+": only this machine was checked",
 			`create a cluster with "haobox init", or join one with "haobox join"`)
 		return ""
 	case f.Conf == nil:
-		r.add(severity.Problem, f.Fault, `correct the file; "haobox config check" checks it`)
+		r.Add(finding.Bad, f.Fault, `correct the file; "haobox config check" checks it`)
 		return ""
 	}
 	ocf := func(a resource.OCFAgent) *resource.Rule { return f.OCF[a] }
@@ -47,30 +47,30 @@ func checkConfig(f *Facts, r *report) string {
 		text := fmt.Sprintf("line %d: %s", issue.Pos.Line, issue.Message())
 		fatal := firstFatal != nil && issue.Pos == firstFatal.Pos && issue.Text == firstFatal.Text
 		switch {
-		case issue.Severity == severity.Warning:
-			r.add(severity.Warning, text, "")
+		case issue.Severity == finding.Warning:
+			r.Add(finding.Warning, text, "")
 		case fatal:
-			r.add(severity.Problem, text+": this prevents all nodes from joining the cluster", "correct "+f.File)
+			r.Add(finding.Bad, text+": this prevents all nodes from joining the cluster", "correct "+f.File)
 		default:
-			r.add(severity.Problem, text, "correct "+f.File)
+			r.Add(finding.Bad, text, "correct "+f.File)
 		}
 	}
 	worldReadable := f.Mode.Perm()&0o004 != 0
 	e, attr := f.Conf.Password()
 	if e != nil && worldReadable {
-		r.addSafe(severity.Warning,
+		r.AddSafe(finding.Warning,
 			fmt.Sprintf("all users of this machine can read the passwords in %s (line %d)",
 				f.File, e.AttrPos(attr).Line), "chmod o-r "+shell.Word(f.File))
 	}
 	if f.Running != nil && f.Status != nil {
-		r.problems(severity.Warning, selfcheck.File{Name: f.File, Conf: f.Conf}.Check(here, f.Running))
+		r.AddAs(finding.Warning, selfcheck.File{Name: f.File, Conf: f.Conf}.Check(here, f.Running)...)
 	}
 	return fmt.Sprintf("cluster %s, version %d, %s", f.Conf.Name, f.Conf.Version,
 		phrase.Count(len(f.Conf.Nodes), "node"))
 }
 
 // checkMembers compares cluster.conf with those of the other nodes.
-func checkMembers(f *Facts, r *report) string {
+func checkMembers(f *Facts, r *finding.List) string {
 	if f.Conf == nil || len(f.Conf.Nodes) < 2 {
 		return ""
 	}
@@ -97,15 +97,15 @@ func checkMembers(f *Facts, r *report) string {
 		}
 	}
 	if len(newer) > 0 {
-		r.add(severity.Problem,
+		r.Add(finding.Bad,
 			fmt.Sprintf("the cluster uses a newer cluster.conf than this node, which has version %d: %s",
 				mine.Version, list(newer)),
 			`"haobox node start" fetches it; if this node is already a member, `+
 				`copy the file here and run "cman_tool version -r"`)
 	}
-	r.problems(severity.Problem, statuspage.CompareConfigs(configs))
+	r.AddAs(finding.Bad, statuspage.CompareConfigs(configs)...)
 	if len(silent) > 0 {
-		r.add(severity.Unknown,
+		r.Add(finding.Unknown,
 			fmt.Sprintf("%s did not say which cluster.conf %s: the cluster is not running there, has another key, "+
 				"or a firewall blocks it", list(silent), verb(silent, "it has", "they have")),
 			fmt.Sprintf("if the cluster is running there, check that link 0 works, and open UDP port %d",
@@ -115,7 +115,7 @@ func checkMembers(f *Facts, r *report) string {
 }
 
 // checkCluster checks corosync's view.
-func checkCluster(f *Facts, r *report) string {
+func checkCluster(f *Facts, r *finding.List) string {
 	if reportOtherCluster(f, r) {
 		return ""
 	}
@@ -124,28 +124,28 @@ func checkCluster(f *Facts, r *report) string {
 		return "corosync is not running on this node"
 	}
 	for _, x := range statuspage.Sketch(api.FromCluster(*s, nil)).Problems {
-		verdict := severity.Warning // the cluster works without that node
+		verdict := finding.Warning // the cluster works without that node
 		if x.Kind == statuspage.KindNoQuorum {
-			verdict = severity.Problem
-			if i := slices.IndexFunc(f.Problems, func(o api.Problem) bool { return o.Kind == x.Kind }); i >= 0 {
+			verdict = finding.Bad
+			if i := slices.IndexFunc(f.Problems, func(o finding.Finding) bool { return o.Kind == x.Kind }); i >= 0 {
 				// This one has a better remedy: "haobox status" has searched for signs that missing nodes are alive.
 				x = f.Problems[i]
 			}
 		}
-		r.add(verdict, x.Text, x.Remedy)
+		r.Add(verdict, x.Text, x.Remedy)
 	}
 	return fmt.Sprintf("quorate, %s", phrase.Count(len(s.Members()), "member"))
 }
 
 // checkCorosync checks the program and its configuration.
-func checkCorosync(f *Facts, r *report) string {
+func checkCorosync(f *Facts, r *finding.List) string {
 	version := strings.TrimSuffix(f.Corosync, ".")
 	switch {
 	case f.Corosync == "":
-		r.add(severity.Problem, "corosync is not installed", "install the package corosync")
+		r.Add(finding.Bad, "corosync is not installed", "install the package corosync")
 		return ""
 	case f.CorosyncFault != "":
-		r.add(severity.Problem, f.CorosyncFault, "")
+		r.Add(finding.Bad, f.CorosyncFault, "")
 		return ""
 	case f.Conf == nil:
 		return version
@@ -153,12 +153,12 @@ func checkCorosync(f *Facts, r *report) string {
 	_, notes := corosyncconf.Translate(f.Conf, f.Options)
 	for _, n := range notes {
 		if n.Fatal {
-			r.add(severity.Problem, fmt.Sprintf("line %d: %s", n.Pos.Line, n.Text), "correct "+f.File)
+			r.Add(finding.Bad, fmt.Sprintf("line %d: %s", n.Pos.Line, n.Text), "correct "+f.File)
 		}
 	}
 	if !f.Options.HaveKey {
 		key, _ := corosyncconf.KeyFile(f.Conf, f.Options)
-		r.problems(severity.Warning, selfcheck.NoKey(f.Conf, key))
+		r.AddAs(finding.Warning, selfcheck.NoKey(f.Conf, key)...)
 	}
 	return version + ", and it can use cluster.conf"
 }
@@ -177,13 +177,13 @@ func (f *Facts) local() (string, bool) {
 const hostsRemedy = "correct /etc/hosts, and keep it identical on all nodes"
 
 // checkNames checks the forward and reverse lookups of the nodes' names.
-func checkNames(f *Facts, r *report) string {
+func checkNames(f *Facts, r *finding.List) string {
 	if f.Conf == nil {
 		return ""
 	}
 	self, found := f.local()
 	if !found {
-		r.add(severity.Problem,
+		r.Add(finding.Bad,
 			fmt.Sprintf("this machine is not a node of the cluster: none of %s matches its host name, %s, "+
 				"or its addresses", list(configapply.NodeNames(f.Conf)), f.Host),
 			"correct the host name, /etc/hosts or the names in cluster.conf")
@@ -200,22 +200,22 @@ func checkNames(f *Facts, r *report) string {
 		case len(all) == 0:
 			missing = append(missing, name)
 		case slices.ContainsFunc(all, netip.Addr.IsLoopback) && len(f.Conf.Nodes) > 1:
-			r.add(severity.Problem,
+			r.Add(finding.Bad,
 				fmt.Sprintf("%s resolves to a loopback address here, %v: the other nodes cannot be reached over it",
 					name, all[slices.IndexFunc(all, netip.Addr.IsLoopback)]), hostsRemedy)
 		case isSelf && !localnode.Resolves(name, names):
-			r.add(severity.Problem,
+			r.Add(finding.Bad,
 				fmt.Sprintf("%s is this node, but its address, %v, does not belong to this machine",
 					name, all[0]), hostsRemedy)
 		}
 		checkAddressOwners(f, r, name, owner)
 	}
 	if len(missing) > 0 {
-		r.add(severity.Problem, fmt.Sprintf("there is no address for %s: corosync cannot start", list(missing)),
+		r.Add(finding.Bad, fmt.Sprintf("there is no address for %s: corosync cannot start", list(missing)),
 			"add "+verb(missing, "it", "them")+" to /etc/hosts on every node")
 	}
 	if len(f.Unresolved) > 0 {
-		r.add(severity.Unknown, "the name service did not answer for "+list(f.Unresolved),
+		r.Add(finding.Unknown, "the name service did not answer for "+list(f.Unresolved),
 			"add "+verb(f.Unresolved, "it", "them")+
 				" to /etc/hosts: a node must be able to boot without a name service")
 	}
@@ -224,12 +224,12 @@ func checkNames(f *Facts, r *report) string {
 
 // checkAddressOwners reports the addresses of a host name that also belong to another one. owner has the host name of
 // each address that was seen so far, and gets those of this one.
-func checkAddressOwners(f *Facts, r *report, name string, owner map[netip.Addr]string) {
+func checkAddressOwners(f *Facts, r *finding.List, name string, owner map[netip.Addr]string) {
 	for _, a := range f.Names[name] {
 		other := owner[a]
 		shared := other != "" && other != name
 		if shared && !a.IsLoopback() {
-			r.add(severity.Problem, fmt.Sprintf("%s and %s have the same address, %v", other, name, a), hostsRemedy)
+			r.Add(finding.Bad, fmt.Sprintf("%s and %s have the same address, %v", other, name, a), hostsRemedy)
 		}
 		owner[a] = name
 		for _, back := range f.Reverse[a] {
@@ -237,7 +237,7 @@ func checkAddressOwners(f *Facts, r *report, name string, owner map[netip.Addr]s
 			n := f.Conf.Node(back)
 			namesOtherNode := n != nil && n.Host() != name
 			if namesOtherNode && !a.IsLoopback() {
-				r.add(severity.Warning,
+				r.Add(finding.Warning,
 					fmt.Sprintf("%s has the address %v, but that address has the name %s", name, a, back), hostsRemedy)
 			}
 		}
@@ -248,7 +248,7 @@ func checkAddressOwners(f *Facts, r *report, name string, owner map[netip.Addr]s
 var ownPrograms = []string{"corosync", "fenced", "rgmanager", "qdiskd", "cman_tool", "haobox"}
 
 // checkPorts checks the UDP ports of corosync and of the configuration.
-func checkPorts(f *Facts, r *report) string {
+func checkPorts(f *Facts, r *finding.List) string {
 	if f.Conf == nil {
 		return ""
 	}
@@ -259,10 +259,10 @@ func checkPorts(f *Facts, r *report) string {
 			continue
 		}
 		if program == "" {
-			r.add(severity.Unknown, fmt.Sprintf("UDP port %d is in use; only root can see by which program", p),
+			r.Add(finding.Unknown, fmt.Sprintf("UDP port %d is in use; only root can see by which program", p),
 				"run this command as root")
 		} else {
-			r.add(severity.Problem, fmt.Sprintf("the cluster needs UDP port %d, but %s uses it", p, program),
+			r.Add(finding.Bad, fmt.Sprintf("the cluster needs UDP port %d, but %s uses it", p, program),
 				"stop "+program+", or set the port of <cman> in cluster.conf")
 		}
 	}
@@ -294,16 +294,16 @@ func (f *Facts) neededPorts() (out []string) {
 }
 
 // checkFirewall checks the ports that firewalld keeps closed.
-func checkFirewall(f *Facts, r *report) string {
+func checkFirewall(f *Facts, r *finding.List) string {
 	for _, z := range f.Closed {
 		command := "firewall-cmd --zone=" + z.Name + " --add-service=" + firewallService
 		if slices.Contains(z.Ports, modclusterdPort) {
 			command += " --add-service=haobox-modclusterd"
 		}
-		r.all = append(r.all, Finding{Verdict: severity.Problem, Check: r.check, Safe: true, Open: &z,
+		*r = append(*r, finding.Finding{Level: finding.Bad, Object: z.Name, Safe: true,
 			Text: fmt.Sprintf("the firewall blocks the other nodes, now or after a reload: zone %s does not allow %s",
 				z.Name, list(z.Ports)),
-			Fix: command + " && " + command + " --permanent"})
+			Remedy: command + " && " + command + " --permanent"})
 	}
 	if !f.Firewall {
 		return ""
@@ -312,10 +312,10 @@ func checkFirewall(f *Facts, r *report) string {
 }
 
 // checkServicePorts checks whether the firewalls of all nodes let clients reach the services.
-func checkServicePorts(f *Facts, r *report) (fine string) {
+func checkServicePorts(f *Facts, r *finding.List) (fine string) {
 	for _, n := range f.Nodes {
 		if n.Firewall.Fault != "" {
-			r.add(severity.Unknown, "cannot check or open the ports of the services on "+n.Name+": "+n.Firewall.Fault,
+			r.Add(finding.Unknown, "cannot check or open the ports of the services on "+n.Name+": "+n.Firewall.Fault,
 				`see "systemctl status firewalld" there`)
 		}
 		for _, p := range n.Firewall.Ports {
@@ -330,11 +330,11 @@ func checkServicePorts(f *Facts, r *report) (fine string) {
 			reachable := func(o api.FirewallPort) bool { return o.Service == p.Service && o.Access != api.PortClosed }
 			switch {
 			case slices.Contains(n.Lacks, p.Shortfall()), p.Declared && p.Access == api.PortClosed:
-				r.add(severity.Problem, where+p.Obstacle(), p.Remedy())
+				r.Add(finding.Bad, where+p.Obstacle(), p.Remedy())
 			case slices.ContainsFunc(f.Nodes, betterElsewhere), !slices.ContainsFunc(n.Firewall.Ports, reachable):
-				r.add(severity.Warning, where+p.Obstacle(), p.Remedy())
+				r.Add(finding.Warning, where+p.Obstacle(), p.Remedy())
 			case p.Temporary:
-				r.add(severity.Warning,
+				r.Add(finding.Warning,
 					fmt.Sprintf("%sthe firewall will block port %d after its next reload", where, p.Port), p.Remedy())
 			}
 		}
@@ -347,9 +347,9 @@ func checkServicePorts(f *Facts, r *report) (fine string) {
 const maxClockOffset = time.Second
 
 // checkClock checks the time on this node and on the others.
-func checkClock(f *Facts, r *report) string {
+func checkClock(f *Facts, r *finding.List) string {
 	if !f.Synchronised {
-		r.add(severity.Warning,
+		r.Add(finding.Warning,
 			"the clock of this machine is not synchronised: the nodes' logs cannot be compared, "+
 				"and certificates can seem to have expired", "systemctl enable --now chronyd (Debian: chrony)")
 	}
@@ -357,10 +357,10 @@ func checkClock(f *Facts, r *report) string {
 	for _, name := range slices.Sorted(maps.Keys(f.Clocks)) {
 		switch d := f.Clocks[name].Round(time.Millisecond); {
 		case d >= maxClockOffset:
-			r.add(severity.Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, phrase.Duration(d)),
+			r.Add(finding.Warning, fmt.Sprintf("the clock of %s is %v ahead of this one", name, phrase.Duration(d)),
 				"synchronise both: chronyc tracking")
 		case d <= -maxClockOffset:
-			r.add(severity.Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, phrase.Duration(-d)),
+			r.Add(finding.Warning, fmt.Sprintf("the clock of %s is %v behind this one", name, phrase.Duration(-d)),
 				"synchronise both: chronyc tracking")
 		default:
 			near = append(near, name)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // DiskTimeout is a setting outside of cluster.conf that gives up on a silent disk.
@@ -22,14 +22,14 @@ type DiskTimeout struct {
 //
 // The result is the text of the "ok" line, which is shown only if no finding was added to r. It is "" if the check
 // does not apply.
-func checkStoragePause(f *Facts, r *report) string {
+func checkStoragePause(f *Facts, r *finding.List) string {
 	if f.Conf == nil || f.Conf.Storage.MaxPause == 0 {
 		return ""
 	}
 	pause := f.Conf.Storage.MaxPause
 	for _, t := range f.DiskTimeouts {
 		if t.After <= pause {
-			r.add(severity.Warning, fmt.Sprintf("%s after %.0f s, but the storage may pause for %.0f s",
+			r.Add(finding.Warning, fmt.Sprintf("%s after %.0f s, but the storage may pause for %.0f s",
 				t.What, t.After.Seconds(), pause.Seconds()), t.Fix)
 		}
 	}

@@ -5,7 +5,7 @@ package doctor
 
 import (
 	"github.com/haobox/haobox/applets/rgmanager/rivals"
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // claims returns what only the cluster may start on a node, such as units and mounts. The node "" stands for
@@ -13,10 +13,8 @@ import (
 func (f *Facts) claims(node string) []rivals.Claim { return rivals.Claims(f.resourceSet(), node) }
 
 // checkResources reports the rivals: units and lines in fstab that would start a resource behind the cluster's back.
-func checkResources(f *Facts, r *report) string {
-	for _, x := range f.Rivals {
-		r.add(x.Verdict, x.Text, x.Fix)
-	}
+func checkResources(f *Facts, r *finding.List) string {
+	*r = append(*r, f.Rivals...)
 	if len(f.claims("")) == 0 {
 		return ""
 	}
@@ -24,14 +22,14 @@ func checkResources(f *Facts, r *report) string {
 }
 
 // checkDifferences lists all that differs between the nodes of each service.
-func checkDifferences(f *Facts, r *report) string {
+func checkDifferences(f *Facts, r *finding.List) string {
 	for _, remark := range f.Remarks {
 		for i, difference := range remark.Differences {
 			remedy := "" // One remedy covers all differences of a service, so only the last line has it.
 			if i == len(remark.Differences)-1 {
 				_, remedy = remark.Describe()
 			}
-			r.add(severity.Warning, remark.Service+": "+difference, remedy)
+			r.Add(finding.Warning, remark.Service+": "+difference, remedy)
 		}
 	}
 	return ""

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/internal/util/severity"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // Watchdog is what the kernel says of the device that watchdogPath names. What it does not say is zero.
@@ -36,7 +36,7 @@ func (f *Facts) watchdogPath() string {
 // checkWatchdog checks the device with which qdiskd takes a hanging node down. It adds at most one finding to r, and
 // returns the text to show if it has added none. f.Watchdog is nil if the device is missing. q.Watchdog is "" if
 // cluster.conf names none, and q.Fencing says that a fence method uses fence_qdisk.
-func checkWatchdog(f *Facts, r *report) string {
+func checkWatchdog(f *Facts, r *finding.List) string {
 	if f.Conf == nil || f.Conf.Quorumd == nil {
 		return ""
 	}
@@ -53,28 +53,28 @@ func checkWatchdog(f *Facts, r *report) string {
 	fencingHasSoftdog := q.Fencing && w != nil && w.Software
 	switch {
 	case fencingLacksDevice && module == "softdog": // On IBM Z, loading the module helps, which a later case advises.
-		r.add(severity.Problem, "there is no "+path+
+		r.Add(finding.Bad, "there is no "+path+
 			", so qdiskd does not start and fence_qdisk cannot fence this node", useHardware)
 	case fencingHasSoftdog:
-		r.add(severity.Problem, path+" is softdog, which hangs with the kernel, so fence_qdisk cannot fence this node",
+		r.Add(finding.Bad, path+" is softdog, which hangs with the kernel, so fence_qdisk cannot fence this node",
 			useHardware)
 	case w == nil && q.Watchdog == "":
-		r.addSafe(severity.Warning,
+		r.AddSafe(finding.Warning,
 			"there is no "+path+": a completely hung node does not reset itself when it is evicted", load)
 	case w == nil:
-		r.addSafe(severity.Problem, "there is no "+path+", so qdiskd does not start", load)
+		r.AddSafe(finding.Bad, "there is no "+path+", so qdiskd does not start", load)
 	case w.NoWayOut && q.Watchdog != "":
-		r.add(severity.Problem, path+" cannot be stopped (nowayout), so qdiskd does not start", allowStop)
+		r.Add(finding.Bad, path+" cannot be stopped (nowayout), so qdiskd does not start", allowStop)
 	case w.NoWayOut:
-		r.add(severity.Warning, path+" cannot be stopped (nowayout), so qdiskd cannot use it", allowStop)
+		r.Add(finding.Warning, path+" cannot be stopped (nowayout), so qdiskd cannot use it", allowStop)
 	case q.Watchdog == "" && w.Idle:
-		r.add(severity.Warning,
+		r.Add(finding.Warning,
 			"qdiskd does not use "+path+": a completely hung node does not reset itself when it is evicted",
 			fmt.Sprintf("add watchdog=%q to quorumd, and restart qdiskd on one node at a time", path))
 	case q.Watchdog == "":
 		return path + " exists, but cluster.conf does not use it"
 	case !w.supports(q.WatchdogTimeout):
-		r.add(severity.Warning,
+		r.Add(finding.Warning,
 			fmt.Sprintf("%s supports timeouts from %.0f to %.0f s, so qdiskd uses the nearest one instead of %.0f s",
 				path, w.Min.Seconds(), w.Max.Seconds(), q.WatchdogTimeout.Seconds()),
 			"set watchdog_timeout of quorumd to one of these")

@@ -112,7 +112,7 @@ func (h *Handlers) FenceHistory(ctx context.Context, _ rpc.None) ([]api.FenceOp,
 const maxExaminations = 3
 
 // Doctor returns what "haobox doctor" finds.
-func (h *Handlers) Doctor(ctx context.Context, _ rpc.None) ([]doctor.Finding, error) {
+func (h *Handlers) Doctor(ctx context.Context, _ rpc.None) ([]doctor.Line, error) {
 	select {
 	case h.examinations <- struct{}{}:
 	case <-ctx.Done():
@@ -127,7 +127,7 @@ func (h *Handlers) Doctor(ctx context.Context, _ rpc.None) ([]doctor.Finding, er
 	if err != nil {
 		return nil, fmt.Errorf("haobox doctor: %w", err)
 	}
-	return doctor.Judge(facts), nil
+	return doctor.Lines(doctor.Judge(facts)), nil
 }
 
 // endExamination waits for the last question of a run of the doctor, and then frees its place and its memory.

@@ -35,7 +35,7 @@ var (
 		Name: "fence.history", Permission: access.View, ReadOnly: true, Limit: time.Minute,
 		Summary: "List the fencings, oldest first.",
 	}
-	Doctor = rpc.Operation[rpc.None, []doctor.Finding]{
+	Doctor = rpc.Operation[rpc.None, []doctor.Line]{
 		Name: "node.doctor", Permission: access.View, ReadOnly: true, Limit: doctor.Limit,
 		Summary: "Show what is missing or wrong on a node.",
 	}

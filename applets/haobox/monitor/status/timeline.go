@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/daemon/history"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 // MaxMarks is the length of a timeline.
@@ -58,13 +59,13 @@ const (
 
 // Mark is how the timeline shows an event to people. Node and Service are "" if it concerns none.
 type Mark struct {
-	Time    time.Time `json:"time"`
-	Node    string    `json:"node,omitempty"`
-	Service string    `json:"service,omitempty"`
-	Kind    MarkKind  `json:"kind"`
-	Level   api.Level `json:"level"`
-	Text    string    `json:"text"`
-	Why     string    `json:"why"`
+	Time    time.Time     `json:"time"`
+	Node    string        `json:"node,omitempty"`
+	Service string        `json:"service,omitempty"`
+	Kind    MarkKind      `json:"kind"`
+	Level   finding.Level `json:"level"`
+	Text    string        `json:"text"`
+	Why     string        `json:"why"`
 	// Version is that of the configuration, if the mark is a change of it.
 	Version int `json:"version,omitempty"`
 }
@@ -129,7 +130,7 @@ func Observe(marks []Mark, at time.Time, was, is *Status, conf *config.Config) [
 		}
 		mark := serviceMark(api.Decision{Time: at, Service: s.Name, Node: s.Node, To: s.State})
 		if s.Health.State == api.HealthFailing {
-			mark.Level = api.LevelBad
+			mark.Level = finding.Bad
 		}
 		firstSeen := old.Name == "" // It may have started long before this observation.
 		if firstSeen && endOfSecond(s.Since).Before(at) {
@@ -152,7 +153,7 @@ func withHealth(marks []Mark, at time.Time, s statuspage.ServiceRow) []Mark {
 	mark := Mark{Time: at, Node: s.Node, Service: s.Name}
 	switch {
 	case s.Health.State == api.HealthFailing && last.Kind != Unhealthy:
-		mark.Kind, mark.Level, mark.Text, mark.Why = Unhealthy, api.LevelBad, s.Name+" is unhealthy", s.Health.Text
+		mark.Kind, mark.Level, mark.Text, mark.Why = Unhealthy, finding.Bad, s.Name+" is unhealthy", s.Health.Text
 	case s.Health.State == api.HealthPassing && last.Kind == Unhealthy:
 		mark.Kind, mark.Text = Healthy, s.Name+" is serving again"
 		mark.Why = fmt.Sprintf("it was unhealthy for %.0f s", at.Sub(last.Time).Seconds())
@@ -197,7 +198,7 @@ func quorumGainedMark(at time.Time, node, why string) Mark {
 }
 
 func quorumLostMark(at time.Time, node, why string) Mark {
-	return Mark{Time: at, Node: node, Kind: QuorumLost, Level: api.LevelBad, Text: "Quorum lost on " + node, Why: why}
+	return Mark{Time: at, Node: node, Kind: QuorumLost, Level: finding.Bad, Text: "Quorum lost on " + node, Why: why}
 }
 
 func joinMark(at time.Time, node, why string) Mark {
@@ -207,7 +208,7 @@ func joinMark(at time.Time, node, why string) Mark {
 // departureMark returns the mark for a node that is no longer a member. It counts as lost, unless fenced says that it
 // has left cleanly, or says nothing.
 func departureMark(at time.Time, n statuspage.Node, conf *config.Config) Mark {
-	mark := Mark{Time: at, Node: n.Name, Kind: Left, Level: api.LevelBusy, Text: n.Name + " left the cluster"}
+	mark := Mark{Time: at, Node: n.Name, Kind: Left, Level: finding.Warning, Text: n.Name + " left the cluster"}
 	switch api.FenceState(n.Fencing) {
 	case api.NodeLeft:
 		mark.Why = "it shut down cleanly, so it is not fenced"
@@ -229,7 +230,7 @@ func configMark(event api.Event) Mark {
 }
 
 func lossMark(at time.Time, node string, conf *config.Config) Mark {
-	return Mark{Time: at, Node: node, Kind: Lost, Level: api.LevelBad,
+	return Mark{Time: at, Node: node, Kind: Lost, Level: finding.Bad,
 		Text: "Token lost: " + node + " stopped answering",
 		Why:  fmt.Sprintf("it crashed, hung or was cut off; the token timeout is %g s", conf.Totem.Token.Seconds())}
 }
@@ -260,7 +261,7 @@ func withUnobserved(observed []Mark, past []api.Event, conf *config.Config) []Ma
 			mark = configMark(event)
 		case api.EventMaintenanceOn:
 			who, reason, _ := strings.Cut(event.By, ": ")
-			mark = Mark{Time: event.Time, Kind: MaintenanceOn, Level: api.LevelBusy,
+			mark = Mark{Time: event.Time, Kind: MaintenanceOn, Level: finding.Warning,
 				Text: "Maintenance mode was turned on by " + who,
 				Why:  cmp.Or(reason, "the cluster ignores failures until it is turned off")}
 		case api.EventMaintenanceOff:
@@ -484,7 +485,7 @@ func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
 	end := Mark{Time: op.End, Node: op.Name, Kind: Fenced, Text: op.Name + " was fenced"}
 	switch {
 	case !op.OK:
-		end.Kind, end.Level, end.Text = FenceFailed, api.LevelBad, op.Name+" could not be fenced"
+		end.Kind, end.Level, end.Text = FenceFailed, finding.Bad, op.Name+" could not be fenced"
 		end.Why = fmt.Sprintf("%s (attempts: %d)", cmp.Or(op.Detail, op.Code.String()), max(op.Attempts, 1))
 	case op.How == api.HowAgent:
 		end.Why = fmt.Sprintf("%s confirmed it after %.1f s, so its services can start elsewhere",
@@ -502,7 +503,7 @@ func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
 		end.Why = cmp.Or(op.Detail, op.How.String())
 		return []Mark{end}
 	}
-	return []Mark{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: api.LevelBusy,
+	return []Mark{{Time: op.Start, Node: op.Name, Kind: Fencing, Level: finding.Warning,
 		Text: master + " began to fence " + op.Name,
 		Why:  op.Reason.String() + "; its services must not start elsewhere until it is known to be off"}, end}
 }
@@ -511,7 +512,8 @@ func fenceMarks(op api.FenceOp, conf *config.Config) []Mark {
 func serviceMark(d api.Decision) Mark {
 	name := Short(d.Service)
 	mark := Mark{
-		Time: d.Time, Node: d.Node, Service: name, Kind: MarkKind(d.To), Level: api.LevelBusy, Text: name + " " + d.To,
+		Time: d.Time, Node: d.Node, Service: name, Kind: MarkKind(d.To), Level: finding.Warning,
+		Text: name + " " + d.To,
 	}
 	switch d.To {
 	case d.From:
@@ -521,9 +523,9 @@ func serviceMark(d api.Decision) Mark {
 		}
 		return mark
 	case api.ServiceStarted.String():
-		mark.Level = api.LevelGood
+		mark.Level = finding.Good
 	case api.ServiceFailed.String(), api.ServiceRecoverable.String(), api.ServiceRecovering.String():
-		mark.Level = api.LevelBad
+		mark.Level = finding.Bad
 	}
 	if d.Node != "" {
 		mark.Text += " on " + d.Node

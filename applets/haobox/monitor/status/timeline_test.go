@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 func twoNodes(t *testing.T) *config.Config {
@@ -93,7 +94,7 @@ func TestObserve_Outage(t *testing.T) {
 		is.Services = []statuspage.ServiceRow{{Name: "web", Health: statuspage.Serving{State: state}}}
 		marks, was = Observe(marks, time.Unix(int64(i), 0), was, is, nil), is
 	}
-	if len(marks) != 2 || marks[0].Level != api.LevelBad || marks[1].Why != "it was unhealthy for 4 s" {
+	if len(marks) != 2 || marks[0].Level != finding.Bad || marks[1].Why != "it was unhealthy for 4 s" {
 		t.Errorf("got %+v", marks)
 	}
 }

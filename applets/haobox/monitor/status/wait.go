@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
@@ -38,7 +38,7 @@ func WaitFor(
 		case waited >= limit:
 			why := ""
 			// The worst problem comes first. A good cluster may have some too, but those are only advice.
-			if p.Level != api.LevelGood && len(p.Problems) > 0 {
+			if p.Level != finding.Good && len(p.Problems) > 0 {
 				why = ": " + p.Problems[0].Text
 			}
 			return fmt.Errorf("the cluster is not %s after %v%s", want, phrase.Duration(limit), why)

@@ -34,6 +34,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/rpc"
@@ -184,7 +185,7 @@ func (j job) refuseActive(ctx context.Context, missing []string, signs statuspag
 
 // refuseByPage fails if the status page that a missing node has sent forbids its fencing.
 func refuseByPage(name string, page *statuspage.Page) error {
-	wrongMachine := func(p api.Problem) bool { return p.Kind == statuspage.KindWrongMachine }
+	wrongMachine := func(p finding.Finding) bool { return p.Kind == statuspage.KindWrongMachine }
 	switch {
 	case page.Quorate:
 		return fmt.Errorf(`%s is running the cluster, with quorum: run "haobox node start" to join it, `+

@@ -5,14 +5,14 @@ package lifecycle
 import (
 	"testing"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 func TestRefuseByPage(t *testing.T) {
 	t.Parallel()
-	with := func(kind api.ProblemKind) *statuspage.Page {
-		return &statuspage.Page{Problems: []api.Problem{{Kind: kind}}}
+	with := func(kind finding.Kind) *statuspage.Page {
+		return &statuspage.Page{Problems: []finding.Finding{{Kind: kind}}}
 	}
 	for _, tt := range []struct {
 		name    string

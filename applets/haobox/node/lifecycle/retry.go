@@ -16,13 +16,13 @@ import (
 
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/configapply"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -51,7 +51,7 @@ type startFacts struct {
 
 // problem returns what keeps the node from working, if anything does. over says that the start has succeeded, or that
 // somebody has stopped the node.
-func (f startFacts) problem() (kind api.ProblemKind, over bool) {
+func (f startFacts) problem() (kind finding.Kind, over bool) {
 	switch {
 	case f.refusal != nil:
 		return statuspage.KindStaysOut, false
@@ -79,7 +79,7 @@ func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) 
 	alerts := daemon.NewNodeAlerts(ctx, env, warn)
 	defer alerts.Close()
 	// last is the problem that the previous look has found, and since is when it first appeared.
-	var last api.ProblemKind
+	var last finding.Kind
 	var since time.Duration
 	for now := range platform.Poll(ctx, env.Clock, followPause, platform.NoLimit) {
 		conf := anyConfig(env)
@@ -104,7 +104,7 @@ func FollowStart(ctx context.Context, env platform.Env, warn func(text string)) 
 		case kind != last:
 			last, since = kind, now
 		case kind != "" && now-since >= statuspage.AlertDelay:
-			alerts.Raise(conf, node, f.cause(kind), func() api.Problem { return f.describe(ctx, env, kind) })
+			alerts.Raise(conf, node, f.cause(kind), func() finding.Finding { return f.describe(ctx, env, kind) })
 		}
 	}
 }
@@ -137,7 +137,7 @@ func lookAtStart(ctx context.Context, env platform.Env, conf *config.Config, nod
 }
 
 // cause identifies a problem, so that it is alerted only once. A refusal counts as new if its remedy has changed.
-func (f startFacts) cause(kind api.ProblemKind) string {
+func (f startFacts) cause(kind finding.Kind) string {
 	if f.refusal != nil {
 		return f.refusal.Remedy
 	}
@@ -146,9 +146,9 @@ func (f startFacts) cause(kind api.ProblemKind) string {
 
 // describe words a problem as "haobox status" does. It may ask the fence devices. It returns the zero value if status
 // no longer shows the problem.
-func (f startFacts) describe(ctx context.Context, env platform.Env, kind api.ProblemKind) api.Problem {
+func (f startFacts) describe(ctx context.Context, env platform.Env, kind finding.Kind) finding.Finding {
 	if f.refusal != nil {
-		return api.Problem{Kind: kind, Text: f.refusal.Problem(), Remedy: f.refusal.Remedy}
+		return finding.Finding{Kind: kind, Text: f.refusal.Problem(), Remedy: f.refusal.Remedy}
 	}
 	const thorough = true
 	if page, err := status.Page(ctx, env, thorough); err == nil {
@@ -158,7 +158,7 @@ func (f startFacts) describe(ctx context.Context, env platform.Env, kind api.Pro
 			}
 		}
 	}
-	return api.Problem{} // It has just changed, and the next look decides.
+	return finding.Finding{} // It has just changed, and the next look decides.
 }
 
 // attemptTracker tells one goroutine whether another has been making an attempt during some period. Its counter grows

@@ -5,9 +5,9 @@ package lifecycle
 import (
 	"testing"
 
-	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 )
 
 func TestStartFacts_Problem(t *testing.T) {
@@ -15,7 +15,7 @@ func TestStartFacts_Problem(t *testing.T) {
 	refusal := new(stayout.Reason)
 	for name, tc := range map[string]struct {
 		facts startFacts
-		kind  api.ProblemKind
+		kind  finding.Kind
 		over  bool
 	}{
 		"it has started":          {startFacts{member: true, quorate: true}, "", true},

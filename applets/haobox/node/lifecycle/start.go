@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/verify"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/statuspage"
+	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/shell"
@@ -237,7 +238,7 @@ func absence(page *statuspage.Page, name string) string {
 
 // problemOf returns the first problem that has one of the kinds, with its remedy. If the page has none, it says that
 // the daemons are starting. So the result is never "", and does not tell whether the page has such a problem.
-func problemOf(page *statuspage.Page, kinds ...api.ProblemKind) string {
+func problemOf(page *statuspage.Page, kinds ...finding.Kind) string {
 	for _, kind := range kinds {
 		for _, p := range page.Problems {
 			if p.Kind == kind {
@@ -259,7 +260,7 @@ func (j job) whyNotReady(page *statuspage.Page, name string) string {
 	}
 	row := rowOf(page, name)
 	// A page is complete once rgmanager has said which nodes and services there are.
-	noRGManager := !page.Complete || slices.ContainsFunc(page.Problems, func(p api.Problem) bool {
+	noRGManager := !page.Complete || slices.ContainsFunc(page.Problems, func(p finding.Finding) bool {
 		return p.Kind == statuspage.KindRGManagerDown && p.Object == row.Name
 	})
 	lacksRGManager := noRGManager && !j.conf.RM.Disabled
