@@ -5,12 +5,12 @@
 //	findings := doctor.Judge(facts)
 //
 // What could not be found out is an answer of its own, neither good nor bad. Each check is a row of the table in
-// this file, and has a question of the same name in gather_linux.go. The drivers of the hypervisors add
-// their own.
+// checks_linux.go, with its question and its judge. The drivers of the hypervisors add their own rows.
 package doctor
 
 import (
 	"cmp"
+	"context"
 	"io/fs"
 	"net/netip"
 	"slices"
@@ -193,42 +193,23 @@ type Disk struct {
 	AtBoot bool
 }
 
-// check judges one topic. run adds its findings to the report, and returns the text of the "ok" line. Judge uses that
-// text only if run has added nothing; with "", there is no such line.
+// check is one topic of the doctor.
 type check struct {
 	name string
-	run  func(f *Facts, r *finding.List) string
+	// ask finds the facts out, within limit. It is nil if the check needs only cluster.conf and the facts of others.
+	ask   asker
+	limit time.Duration
+	// judge adds its findings to the list, and returns the text of the "ok" line. Judge uses that text only if judge
+	// has added nothing; with "", there is no such line.
+	judge func(f *Facts, r *finding.List) string
 }
 
-// checks lists all checks.
-var checks = slices.Concat([]check{
-	{"config", checkConfig},
-	{"members", checkMembers},
-	{"cluster", checkCluster},
-	{"corosync", checkCorosync},
-	{"daemons", checkDaemons},
-	{"names", checkNames},
-	{"ports", checkPorts},
-	{firewallCheck, checkFirewall},
-	{"clients", checkServicePorts},
-	{"qeth", checkQeth},
-	{"clock", checkClock},
-	{"kernel", checkKernel},
-	{"fencing", checkFencing},
-}, driverRows(), []check{
-	{"zvm-loss", checkDisasters},
-	{"agents", checkAgents},
-	{"lvm", checkVolumes},
-	{"resources", checkResources},
-	{"differences", checkDifferences},
-	{"quorum-disk", checkQuorumDisk},
-	{"disk-links", checkDiskLinks},
-	{"watchdog", checkWatchdog},
-	{"disk-pause", checkStoragePause},
-	{"sbd", checkSBD},
-	{"qdevice", checkQdevice},
-	{"selinux", checkSELinux},
-})
+// asker is the question of a check. It must not write to the Facts that it gets, because an answer that comes too late
+// is thrown away. Instead it returns an answer: a function that stores what was found, or nil.
+type asker = func(examiner, context.Context, *Facts) (answer, error)
+
+// answer puts what was found out into the facts.
+type answer = func(*Facts)
 
 // Judge runs all checks, and returns the worst findings first. The kind of a finding is the name of its check.
 func Judge(f *Facts) []finding.Finding {
@@ -238,7 +219,7 @@ func Judge(f *Facts) []finding.Finding {
 		if why, unanswered := f.Unanswered[c.name]; unanswered {
 			found.Add(finding.Unknown, why, "")
 		} else {
-			fine := c.run(f, &found)
+			fine := c.judge(f, &found)
 			if len(found) == 0 && fine != "" {
 				found.Add(finding.Good, fine, "")
 			}

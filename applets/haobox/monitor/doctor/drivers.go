@@ -77,15 +77,3 @@ func examineCertificates(ctx context.Context, env platform.Env, n driver.Node) (
 	}
 	return f, nil
 }
-
-// driverRows returns a check for each of driverChecks. Those have judged their findings while the facts were gathered,
-// so the check only copies them into the report.
-func driverRows() (rows []check) {
-	for _, c := range driverChecks() {
-		rows = append(rows, check{c.Name, func(f *Facts, r *finding.List) string {
-			*r = append(*r, f.FromDrivers[c.Name]...)
-			return "" // The findings include their own "ok" line, so the report needs no default one.
-		}})
-	}
-	return rows
-}

@@ -28,7 +28,6 @@ import (
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fenced/fenceexec"
 	"github.com/haobox/haobox/applets/fenced/hypervisor"
-	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/applets/fenced/ondemand"
 	"github.com/haobox/haobox/applets/qdiskd/device"
@@ -41,7 +40,6 @@ import (
 	"github.com/haobox/haobox/internal/cluster/firewall"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/cluster/machineid"
-	"github.com/haobox/haobox/internal/cluster/qnetd"
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/phrase"
@@ -70,23 +68,12 @@ const (
 // errRoot is the answer to other users.
 var errRoot = errors.New("only root can check this: run this command as root")
 
-// answer puts what was found out into the facts.
-type answer = func(*Facts)
-
-// question is how the facts of a check are found out. It must not write to the facts
-// that it gets: an answer that comes too late is thrown away.
-type question struct {
-	check string
-	limit time.Duration
-	ask   func(ctx context.Context, f *Facts) (answer, error)
-}
-
 // Gather collects the facts about this node for Judge. It asks all questions at the same time; only those that log in
 // at z/VM wait for another one. If some take long, it names them in a line on env.Stderr.
 //
 // A question that hangs in the kernel outlasts the call. questions counts each until it has really ended.
 func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*Facts, error) {
-	e := examiner{env}
+	e := examiner{env, &firstLogin{fenced: api.NewClient(env.FS).WithLimit(corosyncLimit), done: make(chan struct{})}}
 	hostname, err := env.Hostname()
 	if err != nil {
 		return nil, fmt.Errorf("ask for the host name: %w", err)
@@ -100,33 +87,16 @@ func Gather(ctx context.Context, env platform.Env, questions *sync.WaitGroup) (*
 	sayWaiting := func(checks []string) {
 		fmt.Fprintf(e.env.Stderr, "waiting for an answer about %s\n", strings.Join(checks, ", "))
 	}
-	// z/VM may revoke a user after a few wrong passwords. So only the question in login.first tries the password at
-	// once. Those in login.after wait for it, and are skipped if the password was refused.
-	login := firstLogin{fenced: api.NewClient(e.env.FS).WithLimit(corosyncLimit), done: make(chan struct{})}
-	// A question's limit is the sum of the limits of what it waits for in turn.
-	f := gather(ctx, base, questions, sayWaiting, append([]question{
-		{"cluster", corosyncLimit, e.cluster}, {"members", nameLimit + memberLimit, e.members},
-		{"corosync", machineLimit, e.corosync},
-		{"names", nameLimit, e.names}, {"ports", machineLimit, e.ports}, {"firewall", nameLimit, e.firewall},
-		{"clock", nameLimit + memberLimit, e.clock}, {"qeth", machineLimit, e.takeover},
-		{"kernel", machineLimit, e.kernel}, {"fencing", fenceLimit, login.first(e.fencing)},
-		{"agents", machineLimit, e.agents}, {"quorum-disk", diskLimit, e.quorumDisk},
-		{"lvm", diskLimit + machineLimit, e.volumes},
-		{"disk-links", fenceLimit + diskLimit + driver.CheckLimit,
-			login.after(diskLimit+driver.CheckLimit, e.diskLinks)},
-		{"watchdog", machineLimit, e.watchdog}, {"selinux", machineLimit, e.selinux},
-		{"resources", machineLimit, e.resources}, {"daemons", machineLimit, e.daemons}, {"sbd", diskLimit, e.sbd},
-		{"disk-pause", diskLimit, e.diskTimeouts}, {"clients", corosyncLimit + machineLimit, e.servicePorts},
-		{"qdevice", nameLimit + qnetd.ProbeLimit, e.qdevice},
-	}, e.driverQuestions(&login)...))
+	f := e.gather(ctx, base, questions, sayWaiting, checks)
 	return f, ctx.Err()
 }
 
 // gather asks all questions, and returns a copy of base with their answers. Each question adds itself to running until
 // it has ended. After progressDelay, waiting is called once with the checks that have no answer yet.
-func gather(
-	ctx context.Context, base *Facts, running *sync.WaitGroup, waiting func(checks []string), all []question,
+func (e examiner) gather(
+	ctx context.Context, base *Facts, running *sync.WaitGroup, waiting func(checks []string), all []check,
 ) *Facts {
+	all = slices.DeleteFunc(slices.Clone(all), func(c check) bool { return c.ask == nil })
 	type result struct {
 		check string
 		limit time.Duration
@@ -139,12 +109,12 @@ func gather(
 	for _, q := range all {
 		ctx, cancel := context.WithTimeout(ctx, q.limit)
 		running.Go(func() {
-			set, err := q.ask(ctx, base)
-			results <- result{q.check, q.limit, set, err}
+			set, err := q.ask(e, ctx, base)
+			results <- result{q.name, q.limit, set, err}
 		})
 		context.AfterFunc(ctx, func() {
 			time.AfterFunc(questionsGrace, func() {
-				results <- result{q.check, q.limit, nil, context.DeadlineExceeded}
+				results <- result{q.name, q.limit, nil, context.DeadlineExceeded}
 			})
 		})
 		defer cancel() // This runs when gather returns, and so ends the questions that are still at work.
@@ -161,8 +131,8 @@ func gather(
 		case <-slow.C:
 			var left []string
 			for _, q := range all {
-				if !seen[q.check] {
-					left = append(left, q.check)
+				if !seen[q.name] {
+					left = append(left, q.name)
 				}
 			}
 			waiting(left)
@@ -223,7 +193,10 @@ func (e examiner) readConfig(ctx context.Context, f *Facts) {
 
 // examiner has the questions, each in a method that is mostly named after its check. They get the facts of readConfig,
 // in which Conf is nil without a usable cluster.conf. An answer that comes with an error is dropped.
-type examiner struct{ env platform.Env }
+type examiner struct {
+	env   platform.Env
+	login *firstLogin
+}
 
 // cluster asks corosync for its status, and compares its settings with cluster.conf.
 func (e examiner) cluster(ctx context.Context, f *Facts) (answer, error) {
@@ -489,26 +462,6 @@ func (e examiner) kernel(context.Context, *Facts) (answer, error) {
 		installed = readModules(string(text))
 	}
 	return func(f *Facts) { f.Loaded, f.Installed = loaded, installed }, nil
-}
-
-// driverQuestions returns a question for each check of a hypervisor's driver. Those that log in wait for login.
-func (e examiner) driverQuestions(login *firstLogin) (all []question) {
-	for _, c := range driverChecks() {
-		ask := func(ctx context.Context, f *Facts) (answer, error) {
-			n := driver.Node{Conf: f.Conf}
-			if f.Conf != nil {
-				n.Name, _ = localnode.LocalName(ctx, e.env, f.Conf) // Another check reports a host that is not a node.
-			}
-			found, err := c.Run(ctx, e.env, n)
-			return func(f *Facts) { f.FromDrivers[c.Name] = found }, err
-		}
-		if c.SendsPassword {
-			all = append(all, question{c.Name, fenceLimit + driver.CheckLimit, login.after(driver.CheckLimit, ask)})
-		} else {
-			all = append(all, question{c.Name, driver.CheckLimit, ask})
-		}
-	}
-	return all
 }
 
 // fencing asks all fence devices for their status. The check stops when fenced has to fence.

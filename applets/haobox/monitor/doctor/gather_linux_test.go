@@ -16,18 +16,34 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
-	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 )
 
-// The question disk-links is the slowest: it waits for the fence devices first.
 func TestLimit(t *testing.T) {
 	t.Parallel()
-	if slowest := fenceLimit + diskLimit + driver.CheckLimit + questionsGrace; Limit <= slowest {
-		t.Errorf("callers give up after %v, but a question may take %v", Limit, slowest)
+	for _, c := range checks {
+		if c.ask != nil && (c.limit <= 0 || Limit <= c.limit+questionsGrace) {
+			t.Errorf("callers give up after %v, but %s may take %v", Limit, c.name, c.limit)
+		}
+	}
+}
+
+// TestAfterLogin: z/VM may revoke a user who repeats a wrong password.
+func TestAfterLogin(t *testing.T) {
+	t.Parallel()
+	for _, refused := range []bool{false, true} {
+		e, asked := examiner{login: &firstLogin{done: make(chan struct{}), refused: refused}}, false
+		close(e.login.done)
+		c := afterLogin(check{limit: time.Minute, ask: func(examiner, context.Context, *Facts) (answer, error) {
+			asked = true
+			return nil, nil
+		}})
+		if _, err := c.ask(e, t.Context(), nil); err != nil || asked == refused {
+			t.Errorf("refused %t: asked %t, %v", refused, asked, err)
+		}
 	}
 }
 
@@ -39,24 +55,26 @@ func TestGather(t *testing.T) {
 		over := make(chan struct{})
 		defer close(over)
 		var told []string
-		f := gather(t.Context(), &Facts{Unanswered: map[string]string{}}, new(sync.WaitGroup),
+		f := examiner{}.gather(t.Context(), &Facts{Unanswered: map[string]string{}}, new(sync.WaitGroup),
 			func(checks []string) { told = checks },
-			[]question{
-				{"hangs", 10 * time.Second, func(context.Context, *Facts) (answer, error) {
+			[]check{
+				{name: "asks nothing"},
+				{name: "hangs", limit: 10 * time.Second, ask: func(examiner, context.Context, *Facts) (answer, error) {
 					<-over
 					return nil, nil
 				}},
-				{"answers", time.Second, func(context.Context, *Facts) (answer, error) {
+				{name: "answers", limit: time.Second, ask: func(examiner, context.Context, *Facts) (answer, error) {
 					return func(f *Facts) { f.Firewall = true }, nil
 				}},
-				{"half", 5 * time.Second, func(ctx context.Context, _ *Facts) (answer, error) {
-					<-ctx.Done()
-					return func(f *Facts) { f.FencingStopped = "half" }, nil
-				}},
-				{"forbidden", time.Second, func(context.Context, *Facts) (answer, error) {
+				{name: "half", limit: 5 * time.Second,
+					ask: func(_ examiner, ctx context.Context, _ *Facts) (answer, error) {
+						<-ctx.Done()
+						return func(f *Facts) { f.FencingStopped = "half" }, nil
+					}},
+				{name: "forbidden", limit: time.Second, ask: func(examiner, context.Context, *Facts) (answer, error) {
 					return nil, fs.ErrPermission
 				}},
-				{"fails", time.Second, func(context.Context, *Facts) (answer, error) {
+				{name: "fails", limit: time.Second, ask: func(examiner, context.Context, *Facts) (answer, error) {
 					return nil, errors.New("no such thing")
 				}},
 			})

@@ -3,16 +3,11 @@ package doctor
 import (
 	"context"
 	"slices"
-	"time"
 
 	"github.com/haobox/haobox/applets/fenced/ondemand"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/fence"
 )
-
-// asker asks one of the doctor's questions, which gather the facts for its checks. It does not write to the Facts that
-// it gets. Instead it returns an answer: a function that stores what was found, or nil.
-type asker = func(context.Context, *Facts) (answer, error)
 
 // firstLogin keeps the doctor from sending a wrong SMAPI password several times, because z/VM may revoke the user
 // after three wrong ones. The question about the fence devices tries the password first. The other questions that need
@@ -24,11 +19,12 @@ type firstLogin struct {
 	refused bool
 }
 
-// first wraps the question that checks the fence devices.
-func (l *firstLogin) first(ask asker) asker {
-	return func(ctx context.Context, f *Facts) (answer, error) {
+// logsInFirst wraps the question that checks the fence devices.
+func logsInFirst(ask asker) asker {
+	return func(e examiner, ctx context.Context, f *Facts) (answer, error) {
+		l := e.login
 		defer close(l.done)
-		store, err := ask(ctx, f)
+		store, err := ask(e, ctx, f)
 		var found Facts // This is a scratch copy, to see what the answer holds.
 		if store != nil {
 			store(&found)
@@ -56,19 +52,20 @@ func (l *firstLogin) knownAsRefused(ctx context.Context) bool {
 	})
 }
 
-// after wraps a question so that it waits for the first one, and then has limit for itself.
-func (l *firstLogin) after(limit time.Duration, ask asker) asker {
-	return func(ctx context.Context, f *Facts) (answer, error) {
+// afterLogin has the question of a check wait for the first one. Its own limit begins only then.
+func afterLogin(c check) check {
+	ask := func(e examiner, ctx context.Context, f *Facts) (answer, error) {
 		select {
-		case <-l.done:
+		case <-e.login.done:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if l.refused {
+		if e.login.refused {
 			return nil, nil // The check "fencing" reports the refused password.
 		}
-		ctx, cancel := context.WithTimeout(ctx, limit)
+		ctx, cancel := context.WithTimeout(ctx, c.limit)
 		defer cancel()
-		return ask(ctx, f)
+		return c.ask(e, ctx, f)
 	}
+	return check{c.name, ask, fenceLimit + c.limit, c.judge}
 }

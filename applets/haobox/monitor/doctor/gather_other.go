@@ -10,6 +10,10 @@ import (
 	"github.com/haobox/haobox/platform"
 )
 
+type examiner struct{}
+
+var checks []check
+
 // Gather fails: the nodes of a cluster run Linux.
 func Gather(context.Context, platform.Env, *sync.WaitGroup) (*Facts, error) {
 	return nil, errors.New("cluster nodes must run Linux")

@@ -26,7 +26,7 @@ func TestTakeover(t *testing.T) {
 		t.Fatal(err)
 	}
 	f := &Facts{Conf: config.Decode(doc)}
-	set, err := examiner{env.Env}.takeover(t.Context(), f)
+	set, err := examiner{env: env.Env}.takeover(t.Context(), f)
 	if err != nil {
 		t.Fatal(err)
 	}
