@@ -122,7 +122,7 @@ func (c Change) takeInventories(
 		if reflect.DeepEqual(next, asked) || slices.ContainsFunc(found, isUnknown) {
 			break
 		}
-		answers, err := ask(ctx, Question{Comparison: &Comparison{Requests: next, Points: points}})
+		answers, err := ask(ctx, Comparison{Requests: next, Points: points})
 		if err != nil {
 			return nil, nil, err
 		}
@@ -165,8 +165,8 @@ func (c Change) reference(nodes inventorydiff.Nodes) inventory.Reference {
 	return inventory.Reference{Node: node, Owners: nodes[node].DataOwners, Files: inventory.NamedFiles(nodes[node])}
 }
 
-// answerComparison takes the inventories on this node.
-func (n Node) answerComparison(ctx context.Context, q *Comparison) (a api.NodeAnswer) {
+// answer takes the inventories on this node.
+func (q Comparison) answer(ctx context.Context, n Node) (a api.NodeAnswer) {
 	collector := inventory.NewCollector(n.Node, n.Packages)
 	collector.Begin(n.Secret, q.Points)
 	for _, r := range q.Requests {

@@ -21,7 +21,8 @@ func TestChange_WhichChangesAreCompared(t *testing.T) {
 		c := Change{Old: confWith(t, `<service name="a">`+unit), New: confWith(t, services), Rules: resource.Builtin()}
 		compared := false
 		ask := func(_ context.Context, q Question) (map[string]api.NodeAnswer, error) {
-			compared = compared || q.Comparison != nil
+			_, isComparison := q.(Comparison)
+			compared = compared || isComparison
 			return nil, nil
 		}
 		c.Run(t.Context(), api.PreflightRequest{}, ask)

@@ -43,10 +43,9 @@ type takenResource struct {
 // GiveBack has all members bring their guards up to date with the configuration in force, and start the units that
 // they have stopped for a version, unless that configuration has them.
 func GiveBack(ctx context.Context, version int, ask Ask) (api.PreflightResult, error) {
-	q := Question{GiveBack: true, Version: version}
-	answers, err := ask(ctx, q)
+	answers, err := ask(ctx, Undo{version})
 	var r report
-	r.add(q, answers)
+	r.add(nil, answers)
 	return r.result(strict), err
 }
 
@@ -88,6 +87,10 @@ func (n Node) recordTakeover(ctx context.Context, version int, claims, current [
 func (n Node) runningUnits(ctx context.Context, r takenResource, current []rivals.Claim) ([]string, error) {
 	running, _, err := n.InspectNew(ctx, []rivals.Claim{{Resource: r.Resource, Units: r.Units, Own: r.Own}}, current)
 	return running, err
+}
+
+func (q Undo) answer(ctx context.Context, n Node) api.NodeAnswer {
+	return api.NodeAnswer{Findings: n.giveBack(ctx, q.Version)}
 }
 
 // giveBack undoes this node's takeover for a version. It leaves out the units that the configuration in force has.

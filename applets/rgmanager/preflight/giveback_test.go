@@ -87,13 +87,13 @@ func TestNode_GivesUnitsBack(t *testing.T) {
 			next := confWith(t, service)
 			set := next.Set(resource.Builtin())
 			added := describe(next, set, set.ByID("service:new"))
-			found := n.Answer(t.Context(), Question{Services: []Service{added}, TakeOver: true, Version: 2})
+			found := n.Answer(t.Context(), TakeOver{Services: []Service{added}, Version: 2})
 			if !unit.guarded || unit.active && unit.ignores != "stop" {
 				t.Fatalf("after the takeover: %+v, %v", unit, found)
 			}
 			n.Current = confWith(t, c.inForce).Set(resource.Builtin())
 			var got []string
-			q := Question{GiveBack: true, Version: c.version}
+			q := Undo{c.version}
 			for _, f := range slices.Concat(n.Answer(t.Context(), q).Findings, n.Answer(t.Context(), q).Findings) {
 				got = append(got, f.Text)
 			}

@@ -36,7 +36,7 @@ const (
 	trialLimit = checkLimit - 5*time.Second
 )
 
-// TryHealthChecks carries Question.HealthChecks to another member. They may hold secrets, and their commands run as
+// TryHealthChecks carries Trials to another member. They may hold secrets, and their commands run as
 // root, so they do not go through corosync, whose key may be public.
 var TryHealthChecks = rpc.Operation[api.HealthTrials, []api.AnswerItem]{
 	Name: "member.healthchecks", Summary: "Try the health checks of a new configuration on this node.",
@@ -161,14 +161,14 @@ func sameResources(a, b *resource.Node) bool {
 func (c Change) tryHealthChecks(ctx context.Context, trials []trial, ask Ask, r *report) error {
 	for batch := range slices.Chunk(trials, batchSize) {
 		text, _ := json.Marshal(batch) // It has only texts and numbers.
-		answers, err := ask(ctx, Question{HealthChecks: text})
+		answers, err := ask(ctx, Trials(text))
 		if err != nil {
 			return err
 		}
 		// expected only tells r.add which nodes should have answered, so that it can warn of the missing ones.
-		var expected Question
+		var expected []Service
 		for _, t := range batch {
-			expected.Services = append(expected.Services, Service{Nodes: t.Nodes})
+			expected = append(expected, Service{Nodes: t.Nodes})
 		}
 		r.add(expected, answers)
 		if r.hasProblem() {
@@ -178,10 +178,10 @@ func (c Change) tryHealthChecks(ctx context.Context, trials []trial, ask Ask, r 
 	return nil
 }
 
-// answerHealthChecks runs the trials in text, which is JSON, on this node, all at the same time.
-func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []finding.Finding) {
+// answer runs the trials on this node, all at the same time.
+func (q Trials) answer(ctx context.Context, n Node) (a api.NodeAnswer) {
 	var trials []trial
-	if json.Unmarshal(text, &trials) != nil {
+	if json.Unmarshal(q, &trials) != nil {
 		return n.unknown(errors.New("it cannot read the health checks; update haobox on all nodes"))
 	}
 	results := make([]chan []finding.Finding, len(trials))
@@ -192,12 +192,12 @@ func (n Node) answerHealthChecks(ctx context.Context, text []byte) (found []find
 	for _, result := range results {
 		select {
 		case some := <-result:
-			found = append(found, some...)
+			a.Findings = append(a.Findings, some...)
 		case <-ctx.Done(): // A look at a file may hang.
 			return n.unknown(fmt.Errorf("the health checks take more than %v", phrase.Duration(checkLimit)))
 		}
 	}
-	return found
+	return a
 }
 
 // tryHealthCheck runs one trial on this node, and returns nil if it finds nothing wrong. Unless the question is known
@@ -235,7 +235,7 @@ func (n Node) tryHealthCheck(ctx context.Context, t trial) []finding.Finding {
 		}
 	}
 	if result.Outcome == healthcheck.Unknown {
-		return n.unknown(fmt.Errorf("the health check of %s: %s", t.Service, result.Text))
+		return n.unknown(fmt.Errorf("the health check of %s: %s", t.Service, result.Text)).Findings
 	}
 	f := finding.Finding{
 		Level:  finding.Bad,

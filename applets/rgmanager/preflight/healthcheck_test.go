@@ -20,7 +20,7 @@ func tryChange(t *testing.T, old, now string, authentic bool) string {
 			n.Name, n.Env.Runner, n.Authentic = name, host.Env().Runner, authentic
 			n.Mask = strings.NewReplacer("sesame", "***").Replace
 			n.Started = map[string]bool{"service:s": name == "n2"}
-			if q.HealthChecks != nil {
+			if _, ok := q.(Trials); ok {
 				answers[name] = n.Answer(ctx, q)
 			}
 		}

@@ -39,14 +39,6 @@ const (
 	takeOverLimit = 4 * time.Minute
 )
 
-// Limit is how long a node may take for its answer.
-func (q Question) Limit() time.Duration {
-	if q.TakeOver || q.GiveBack {
-		return takeOverLimit
-	}
-	return checkLimit
-}
-
 // Node is a member that answers a question.
 type Node struct {
 	rivals.Node
@@ -91,38 +83,40 @@ type examinedResource struct {
 	node *resource.Node
 }
 
-// Answer checks the services of a question on this node, takes their units over, or gives them back.
+// Answer answers a question on this node.
 func (n Node) Answer(ctx context.Context, q Question) api.NodeAnswer {
-	ctx, cancel := context.WithTimeout(ctx, q.Limit())
+	ctx, cancel := context.WithTimeout(ctx, Limit(q))
 	defer cancel()
-	if q.GiveBack {
-		return api.NodeAnswer{Findings: n.giveBack(ctx, q.Version)}
-	}
-	if q.HealthChecks != nil {
-		return api.NodeAnswer{Findings: n.answerHealthChecks(ctx, q.HealthChecks)}
-	}
-	if q.Comparison != nil {
-		return n.answerComparison(ctx, q.Comparison)
-	}
-	return n.answerForServices(ctx, q)
+	return q.answer(ctx, n)
 }
 
-// answerForServices checks the services of a question that this node may run, or takes their units over.
-func (n Node) answerForServices(ctx context.Context, q Question) api.NodeAnswer {
-	var candidates []candidate
-	var claims []rivals.Claim
-	var found []finding.Finding
-	for _, s := range q.Services {
+func (q Check) answer(ctx context.Context, n Node) api.NodeAnswer {
+	candidates, claims, found, err := n.load(q.Services)
+	if err != nil {
+		return n.unknown(err)
+	}
+	running, rivalsFound, _ := n.unitsToStop(ctx, claims)
+	a := n.checkCandidates(ctx, candidates, n.held(q.Replaced))
+	if ctx.Err() != nil {
+		return n.unknown(fmt.Errorf("it takes more than %v", phrase.Duration(checkLimit)))
+	}
+	a.Findings = problemsFirst(slices.Concat(found, rivalsFound, n.steps("stop %s on %s", running), a.Findings))
+	return a
+}
+
+// load returns the services that this node may run, the claims of their new resources, and the agents that it lacks.
+func (n Node) load(services []Service) (candidates []candidate, claims []rivals.Claim, found finding.List, _ error) {
+	for _, s := range services {
 		if !slices.Contains(s.Nodes, n.Name) {
 			continue
 		}
 		doc, err := xmldoc.Parse("the request", []byte(s.XML))
 		if err != nil {
-			return api.NodeAnswer{Findings: n.unknown(err)}
+			return nil, nil, nil, err
 		}
 		set := resource.Load(n.Rules.Clone(), doc.Root)
 		if len(set.Tree) == 0 {
-			return api.NodeAnswer{Findings: n.unknown(errors.New("rgmanager lacks a resource agent"))}
+			return nil, nil, nil, errors.New("rgmanager lacks a resource agent")
 		}
 		// The set has a tree, so the document has an <rm> with the service in it.
 		found = append(found, n.unknownTypes(doc.Root.Child("rm").Elements()[0])...)
@@ -132,16 +126,7 @@ func (n Node) answerForServices(ctx context.Context, q Question) api.NodeAnswer 
 			return !c.fresh[x.Resource]
 		})...)
 	}
-	if q.TakeOver { // An earlier question has asked for the checks.
-		return api.NodeAnswer{Findings: n.answerForUnits(ctx, claims, q)}
-	}
-	found = append(found, n.answerForUnits(ctx, claims, q)...)
-	a := n.checkCandidates(ctx, candidates, n.held(q.Replaced))
-	if ctx.Err() != nil {
-		return api.NodeAnswer{Findings: n.unknown(fmt.Errorf("it takes more than %v", phrase.Duration(q.Limit())))}
-	}
-	a.Findings = problemsFirst(append(found, a.Findings...))
-	return a
+	return candidates, claims, found, nil
 }
 
 // unknownTypes reports the elements of a service for which rgmanager has no agent. The resource tree leaves them out.
@@ -186,8 +171,9 @@ func problemsFirst(found []finding.Finding) []finding.Finding {
 	return append(problems, slices.DeleteFunc(found, isProblem)...)
 }
 
-func (n Node) unknown(err error) []finding.Finding {
-	return []finding.Finding{{Level: finding.Unknown, Text: fmt.Sprintf("cannot check on %s: %v", n.Name, err)}}
+func (n Node) unknown(err error) (a api.NodeAnswer) {
+	a.Findings.Add(finding.Unknown, fmt.Sprintf("cannot check on %s: %v", n.Name, err), "")
+	return a
 }
 
 // freshResources returns the IDs of the resources of a service that this node does not have in that form now.

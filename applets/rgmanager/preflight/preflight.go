@@ -25,24 +25,6 @@ import (
 // batchSize is how many services one question has. Our choice: the findings of all fit into one answer.
 const batchSize = 16
 
-// Question is what the members are asked.
-type Question struct {
-	Services []Service `json:"services"`
-	// Comparison asks what each node has installed for some applications, to compare the nodes. A question with it
-	// asks for nothing else.
-	Comparison *Comparison `json:"comparison,omitempty"`
-	// Replaced are the full names of the services in force that the new file changes or removes.
-	Replaced []string `json:"replaced,omitempty"`
-	// TakeOver asks for the steps to be done, and for no check.
-	TakeOver bool `json:"take_over,omitempty"`
-	// GiveBack asks for those steps to be undone. The question then has no services.
-	GiveBack bool `json:"give_back,omitempty"`
-	// Version is the config_version that the steps are for.
-	Version int `json:"version,omitempty"`
-	// HealthChecks lists, as JSON, the health checks to try out. A question with them asks for nothing else.
-	HealthChecks []byte `json:"health_checks,omitempty"`
-}
-
 // Service is a service of the new file.
 type Service struct {
 	// XML is its element, with shared resources in the place of references, and without secrets.
@@ -83,20 +65,19 @@ func (c Change) Run(ctx context.Context, req api.PreflightRequest, ask Ask) (api
 			r.findings = append(r.findings, conflicts(top, users)...)
 		}
 	}
-	var takeOvers []Question
+	var takeOvers []TakeOver
 	for batch := range slices.Chunk(services, batchSize) {
 		if r.hasProblem() && !req.Force {
 			break
 		}
-		q := Question{Services: batch, Replaced: replaced, Version: c.New.Version}
+		q := Check{Services: batch, Replaced: replaced, Version: c.New.Version}
 		answers, err := ask(ctx, q)
 		if err != nil {
 			return api.PreflightResult{}, err
 		}
-		hasSteps := r.add(q, answers)
+		hasSteps := r.add(q.Services, answers)
 		if hasSteps {
-			q.TakeOver = true
-			takeOvers = append(takeOvers, q)
+			takeOvers = append(takeOvers, TakeOver(q))
 		}
 	}
 	// A request for a takeover comes after one for a check of the same file, so it need not repeat these checks.
@@ -122,7 +103,7 @@ func (c Change) Run(ctx context.Context, req api.PreflightRequest, ask Ask) (api
 // takeOver has the members guard and stop the units. It returns the result of the check, with the problems and steps
 // replaced by those of the takeover.
 func takeOver(
-	ctx context.Context, questions []Question, ask Ask, result api.PreflightResult,
+	ctx context.Context, questions []TakeOver, ask Ask, result api.PreflightResult,
 ) (api.PreflightResult, error) {
 	var done report
 	for _, q := range questions {
@@ -130,7 +111,7 @@ func takeOver(
 		if err != nil {
 			return result, err
 		}
-		done.add(q, answers)
+		done.add(q.Services, answers)
 	}
 	// Force does not apply here. A unit that could not be stopped would run beside the one that the cluster starts.
 	after := done.result(strict)
@@ -237,8 +218,9 @@ func (r *report) hasProblem() bool {
 	return slices.ContainsFunc(r.findings, func(f finding.Finding) bool { return f.Level == finding.Bad })
 }
 
-// add takes the answers to a question, and reports whether a node has something to take over.
-func (r *report) add(q Question, answers map[string]api.NodeAnswer) (steps bool) {
+// add takes the answers to a question, and reports whether a node has something to take over. It warns of
+// each node of the services that was not asked.
+func (r *report) add(services []Service, answers map[string]api.NodeAnswer) (steps bool) {
 	type sighting struct{ node, uuid string }
 	first := map[string]sighting{} // by device
 	for _, node := range slices.Sorted(maps.Keys(answers)) {
@@ -258,7 +240,7 @@ func (r *report) add(q Question, answers map[string]api.NodeAnswer) (steps bool)
 			}
 		}
 	}
-	for _, s := range q.Services {
+	for _, s := range services {
 		for _, node := range s.Nodes {
 			if _, asked := answers[node]; !asked {
 				r.findings = append(r.findings, finding.Finding{

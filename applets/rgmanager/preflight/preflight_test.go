@@ -74,8 +74,9 @@ func TestChange_Run(t *testing.T) {
 			t.Parallel()
 			asked := ""
 			ask := func(_ context.Context, q Question) (map[string]api.NodeAnswer, error) {
-				asked += map[bool]string{false: "c", true: "t"}[q.TakeOver]
-				if len(q.Services) != 1 || strings.Contains(q.Services[0].XML, "S3CRET") {
+				asked += map[bool]string{false: "c", true: "t"}[Alters(q)]
+				text := string(Encode(q))
+				if strings.Count(text, `"xml"`) != 1 || strings.Contains(text, "S3CRET") {
 					t.Errorf("the question has too much: %+v", q)
 				}
 				got := map[string]api.NodeAnswer{}

@@ -15,42 +15,54 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
-// answerForUnits returns the rivals of the claims, and the steps that end them. A takeover does those steps.
-func (n Node) answerForUnits(ctx context.Context, claims []rivals.Claim, q Question) []finding.Finding {
+// unitsToStop returns the running units of new claims, and their other rivals. ok is false if nothing can or need be
+// taken over.
+func (n Node) unitsToStop(ctx context.Context, claims []rivals.Claim) (running []string, found finding.List, ok bool) {
 	if len(claims) == 0 {
-		return nil
+		return nil, nil, false
 	}
-	current := rivals.Claims(n.Current, "")
-	running, found, err := n.InspectNew(ctx, claims, current)
+	running, found, err := n.InspectNew(ctx, claims, rivals.Claims(n.Current, ""))
 	if err != nil {
-		return n.unknown(err)
+		return nil, n.unknown(err).Findings, false
 	}
 	if i := slices.IndexFunc(running, rivals.IsVital); i >= 0 {
-		return []finding.Finding{{
-			Level: finding.Bad, Remedy: "choose another unit",
-			Text: fmt.Sprintf("%s is needed on %s at all times, so no service can manage it", running[i], n.Name),
-		}}
+		text := fmt.Sprintf("%s is needed on %s at all times, so no service can manage it", running[i], n.Name)
+		return nil, finding.List{{Level: finding.Bad, Text: text, Remedy: "choose another unit"}}, false
 	}
-	format := "stop %s on %s"
-	if q.TakeOver {
-		found = nil // The check before the takeover has reported the rivals.
-		format = "stopped %s on %s; from now on it starts only where its service runs"
-		if err := n.takeOverUnits(ctx, q.Version, running, claims, current); err != nil {
-			return []finding.Finding{{
-				Level: finding.Bad, Text: fmt.Sprintf("take over the units on %s: %v", n.Name, err),
-				Remedy: "stop them by hand, and repeat the command",
-			}}
-		}
-	}
-	for _, unit := range running {
+	return running, found, true
+}
+
+// steps returns a step for each unit. format takes the names of the unit and of this node.
+func (n Node) steps(format string, units []string) (found finding.List) {
+	for _, unit := range units {
 		found = append(found, finding.Finding{Kind: api.KindStep, Text: fmt.Sprintf(format, unit, n.Name)})
 	}
 	return found
 }
 
+// answer does not repeat what the Check before it has reported.
+func (q TakeOver) answer(ctx context.Context, n Node) (a api.NodeAnswer) {
+	_, claims, _, err := n.load(q.Services)
+	if err != nil {
+		return n.unknown(err)
+	}
+	running, found, ok := n.unitsToStop(ctx, claims)
+	if !ok {
+		return api.NodeAnswer{Findings: found}
+	}
+	if err := n.takeOverUnits(ctx, q.Version, running, claims); err != nil {
+		a.Findings.Add(finding.Bad, fmt.Sprintf("take over the units on %s: %v", n.Name, err),
+			"stop them by hand, and repeat the command")
+		return a
+	}
+	a.Findings = n.steps("stopped %s on %s; from now on it starts only where its service runs", running)
+	return a
+}
+
 // takeOverUnits guards the units of the new claims, stops those that are running, and proves that. It first records
-// how they were, so that they can be given back. current are the claims of the configuration in force.
-func (n Node) takeOverUnits(ctx context.Context, version int, running []string, claims, current []rivals.Claim) error {
+// how they were, so that they can be given back.
+func (n Node) takeOverUnits(ctx context.Context, version int, running []string, claims []rivals.Claim) error {
+	current := rivals.Claims(n.Current, "")
 	if err := n.recordTakeover(ctx, version, claims, current); err != nil {
 		return err
 	}

@@ -5,7 +5,6 @@ package rgmanagerhost
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
 
@@ -33,8 +32,8 @@ import (
 // Questions normally travel through the cluster engine, where they could be forged. A question about health checks may
 // contain commands that run as root. It therefore uses the authenticated node API if the cluster has a secret.
 //
-// Before a change, a question with TakeOver has the members guard and stop the systemd units of new resources, and
-// one with GiveBack undoes that. The "loop" is the daemon's event loop. Only it may use the core, so other goroutines
+// Before a change, a TakeOver has the members guard and stop the systemd units of new resources, and
+// an Undo reverses that. The "loop" is the daemon's event loop. Only it may use the core, so other goroutines
 // go through whenManaging, which runs a function there and fails while rgmanager is still starting.
 
 // servePreflight has all members check the services that a new configuration adds or changes.
@@ -57,7 +56,7 @@ func (h *daemonHost) servePreflight(ctx context.Context, in api.PreflightRequest
 }
 
 // askHealthChecks is askPreflight over the node API.
-func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) (map[string]api.NodeAnswer, error) {
+func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Trials) (map[string]api.NodeAnswer, error) {
 	var nodes []string
 	err := h.whenManaging(ctx, func() error {
 		for _, id := range h.Core().QueryTargets() {
@@ -71,7 +70,7 @@ func (h *daemonHost) askHealthChecks(ctx context.Context, q preflight.Question) 
 	op, out := preflight.TryHealthChecks, map[string]api.NodeAnswer{}
 	local := op.Handle(api.TryHealthChecks.Via(api.NewClient(h.d.Env.FS)))
 	members := peer.Client{Env: h.d.Env, Conf: h.d.Conf(), Local: rpc.Table{local}}
-	for _, r := range peer.CallAll(ctx, members, nodes, op, api.HealthTrials{Checks: q.HealthChecks}) {
+	for _, r := range peer.CallAll(ctx, members, nodes, op, api.HealthTrials{Checks: q}) {
 		out[r.Node] = api.AnswerOf(r.Out)
 		if r.Err != nil {
 			out[r.Node] = unknownAnswer(fmt.Sprintf("cannot test the health checks on %s: %v", r.Node, r.Err))
@@ -91,7 +90,7 @@ func (h *daemonHost) serveHealthChecks(ctx context.Context, in api.HealthTrials)
 	if err != nil {
 		return nil, err
 	}
-	q := preflight.Question{HealthChecks: in.Checks}
+	q := preflight.Trials(in.Checks)
 	return h.answerQuestion(ctx, h.d.Conf(), name, q, fromNodeAPI).Items(), nil
 }
 
@@ -110,14 +109,13 @@ func (h *daemonHost) answerQuestion(
 	ctx context.Context, conf *config.Config, name string, q preflight.Question, authentic bool,
 ) api.NodeAnswer {
 	node := h.preflightNode(conf, name, &h.runs.runner)
-	if q.HealthChecks != nil {
-		node.Authentic, node.Started, node.Mask = authentic, h.startedHere(), h.maskAnswer
-	}
-	if q.Comparison != nil {
-		node.Packages, node.Secret = &h.readiness.inventory.packages, localnode.Secret(h.d.Env, conf)
-	}
 	var guards []finding.Finding
-	if q.GiveBack { // Nothing can start while the cluster still guards its unit, or the data of PostgreSQL.
+	switch q.(type) {
+	case preflight.Trials:
+		node.Authentic, node.Started, node.Mask = authentic, h.startedHere(), h.maskAnswer
+	case preflight.Comparison:
+		node.Packages, node.Secret = &h.readiness.inventory.packages, localnode.Secret(h.d.Env, conf)
+	case preflight.Undo: // Nothing can start while the cluster still guards its unit, or the data of PostgreSQL.
 		guards = append(h.releaseGuards(ctx), h.keepGuards(ctx, node.Node)...)
 	}
 	answer := node.Answer(ctx, q)
@@ -127,15 +125,15 @@ func (h *daemonHost) answerQuestion(
 
 // askPreflight implements preflight.Ask: it puts a question to all members, and returns their answers by node name.
 func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (map[string]api.NodeAnswer, error) {
-	if q.HealthChecks != nil && localnode.HasSecret(h.d.Env, h.d.Conf()) {
-		return h.askHealthChecks(ctx, q)
+	if trials, ok := q.(preflight.Trials); ok && localnode.HasSecret(h.d.Env, h.d.Conf()) {
+		return h.askHealthChecks(ctx, trials)
 	}
-	text, _ := json.Marshal(q) // It has only strings and booleans.
+	text := preflight.Encode(q)
 	if len(text) > state.MaxPreflight {
 		return nil, fmt.Errorf("the change is too large to check (%d bytes); change fewer services at a time",
 			len(text))
 	}
-	limit := q.Limit() + answersLimit
+	limit := preflight.Limit(q) + answersLimit
 	nodes, answers, err := h.queryMembers(ctx, string(text), limit) // After an error, nodes is empty.
 	out := map[string]api.NodeAnswer{}
 	for _, id := range nodes {
@@ -155,8 +153,8 @@ func (h *daemonHost) askPreflight(ctx context.Context, q preflight.Question) (ma
 func (h *daemonHost) answerPreflight(query executor.Query) {
 	conf, name := h.d.Conf(), h.Name()
 	go func() {
-		var q preflight.Question
-		if err := json.Unmarshal(query.Preflight, &q); err != nil {
+		q, err := preflight.Decode(query.Preflight)
+		if err != nil {
 			query.Findings = unknownAnswer(name + " cannot read the request").Items()
 		} else {
 			query.Findings = h.answerGroupQuestion(conf, name, q).Items()
@@ -168,7 +166,7 @@ func (h *daemonHost) answerPreflight(query executor.Query) {
 // sendPreflightAnswer sends the findings in query back to the node that has asked q. If q has changed something on
 // this node, it also logs them. It must be called in the loop.
 func (h *daemonHost) sendPreflightAnswer(query executor.Query, q preflight.Question) {
-	if q.TakeOver || q.GiveBack {
+	if preflight.Alters(q) {
 		for _, f := range query.Findings {
 			h.d.Infof("For a configuration change from %s: %s", h.nodeName(query.Asker.Node), f.Text)
 		}
@@ -179,7 +177,7 @@ func (h *daemonHost) sendPreflightAnswer(query executor.Query, q preflight.Quest
 
 // answerGroupQuestion is answerQuestion for a question that has come through the cluster engine.
 func (h *daemonHost) answerGroupQuestion(conf *config.Config, name string, q preflight.Question) api.NodeAnswer {
-	if q.HealthChecks == nil {
+	if _, ok := q.(preflight.Trials); !ok {
 		return h.answerQuestion(h.ctx, conf, name, q, mayBeForged)
 	}
 	accepted, authentic := trustInGroup(h.d.Env, conf)
