@@ -22,7 +22,6 @@ import (
 	"maps"
 	"path"
 	"slices"
-	"strings"
 
 	"github.com/haobox/haobox/applets/rgmanager/catalog"
 	"github.com/haobox/haobox/applets/rgmanager/inventorydiff"
@@ -181,6 +180,8 @@ type survey struct {
 	running   []string
 	processes []int
 	lacks     []api.Shortfall
+	// lacking has the item of each of lacks.
+	lacking []string
 	// spareID is the last unused user or group ID that a piece of advice has proposed.
 	spareID int
 	// err is the first thing that could not be found out.
@@ -220,9 +221,10 @@ func (s *survey) fail(err error) { s.err = cmp.Or(s.err, err) }
 
 // lack notes that a resource cannot start because of an item. Each item is reported once.
 func (s *survey) lack(resourceID, item, text string) {
-	subject := inventorydiff.Noun(item) + " "
-	reported := slices.ContainsFunc(s.lacks, func(x api.Shortfall) bool { return strings.HasPrefix(x.Text, subject) })
-	if !reported && !s.Exclude.Match(item) {
-		s.lacks = append(s.lacks, api.Shortfall{Service: s.Service, Resource: resourceID, Text: subject + text})
+	if slices.Contains(s.lacking, item) || s.Exclude.Match(item) {
+		return
 	}
+	s.lacking = append(s.lacking, item)
+	text = inventorydiff.Noun(item) + " " + text
+	s.lacks = append(s.lacks, api.Shortfall{Service: s.Service, Resource: resourceID, Text: text})
 }

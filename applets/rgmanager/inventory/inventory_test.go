@@ -245,6 +245,17 @@ func TestWatch_Lacks(t *testing.T) {
 	}
 }
 
+func TestSurvey_EachItemLacksOnce(t *testing.T) {
+	t.Parallel()
+	var s survey
+	for _, item := range []string{"/etc/a b", "/etc/a", "/etc/a"} {
+		s.lack("systemd:shop", item, "is missing")
+	}
+	if len(s.lacks) != 2 || s.lacks[1].Text != "/etc/a is missing" {
+		t.Errorf("got %v", s.lacks)
+	}
+}
+
 func TestWatch_AWrongIDOutlastsTheOwner(t *testing.T) {
 	t.Parallel()
 	n1, n2 := pair(t)
