@@ -91,9 +91,8 @@ func (q *Silence) hung(c Config) bool {
 }
 
 // probe sends the status request to the daemon, which is active on the KSYS group leader. Its result ends
-// the monitor's call: m.finish and m.daemonFailed return the exit status as an error, even after a success. Without
-// Config.DeepProbe, the daemon is not asked.
-func (m *monitor) probe(ctx context.Context, d Daemon) error {
+// the monitor's call. Without Config.DeepProbe, the daemon is not asked.
+func (m *monitor) probe(ctx context.Context, d Daemon) ending {
 	silence := &m.state.Silence
 	if silence.PID != d.PID || !m.Config.DeepProbe {
 		*silence = Silence{}
@@ -112,7 +111,7 @@ func (m *monitor) probe(ctx context.Context, d Daemon) error {
 		*silence, m.state.Hangs = Silence{}, 0
 		return m.healthy(ctx)
 	case ctx.Err() != nil:
-		return ctx.Err()
+		return endingOf(ctx.Err())
 	// Only silence counts, and only if the daemon has had at least the time of an ordinary query.
 	case !errors.Is(err, errSilent), limit < QueryLimit:
 		m.warn("cannot tell whether " + DaemonName + " hangs: " + err.Error())

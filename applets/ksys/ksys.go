@@ -4,9 +4,8 @@
 // stop scripts and the long-running monitor decide, how the cluster is set up
 // and removed, and what its health is.
 //
-// Each of the four scripts is one function that reads from top to bottom:
-// startupmonksys in startup.go, startksys in start.go, longrunmonksys in
-// longrun.go and stopksys in stop.go. They see the machine through
+// Each of the four scripts is one function that reads from top to bottom, in the
+// file that has its name. They see the machine through
 // platform.Env and Machine alone, so that the simulator in phasim runs the
 // same code on simulated nodes.
 //

@@ -28,7 +28,7 @@ const stableChecks = 60
 // also put the group in ERROR.
 //
 // Each call takes one step and does not wait for the result: PowerHA kills a monitor that exceeds its interval.
-func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
+func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) ending {
 	if m.state.Silence.Cancelled {
 		code = LongrunProbe // An earlier call has ended the daemon because it hung.
 	}
@@ -65,7 +65,7 @@ func (m *monitor) daemonFailed(ctx context.Context, d Daemon, code int) error {
 }
 
 // requestCancel asks SRC to end the daemon, if it is still the same process, and ends the call.
-func (m *monitor) requestCancel(ctx context.Context, pid int) error {
+func (m *monitor) requestCancel(ctx context.Context, pid int) ending {
 	if m.timeLeft() <= 0 || m.daemonNode().Daemon(ctx, m.limit(QueryLimit)).PID != pid {
 		return m.finish(ExitOK, "WARN", "restart=postponed")
 	}
@@ -75,7 +75,7 @@ func (m *monitor) requestCancel(ctx context.Context, pid int) error {
 }
 
 // requestStart asks SRC to start the daemon, and ends the call.
-func (m *monitor) requestStart(ctx context.Context) error {
+func (m *monitor) requestStart(ctx context.Context) ending {
 	m.state.Silence = Silence{}
 	m.state.Starts++
 	m.state.Loaded = ShortName(m.leader.Name)

@@ -1,7 +1,6 @@
 // This file has what the four KSYS scripts share: their inputs, their log, their time limit (the "budget"), and how
-// they end. A script ends by returning an *exitError, even on success. Script.run prints its one line of output,
-// updates the flag file, and returns the exit status to PowerHA. The flag file records how far the start of KSYS has
-// come on this node.
+// they end. A script returns an ending. Script.run prints its one line of output, updates the flag file, and returns
+// the exit status to PowerHA. The flag file records how far the start of KSYS has come on this node.
 
 package ksys
 
@@ -200,10 +199,11 @@ func (s *Script) sleep(ctx context.Context, d time.Duration) error {
 	return s.interrupted()
 }
 
-// exitError is the error that ends a script: its exit status and its line.
-type exitError struct {
+// ending is the result of a script: its exit status and its line.
+type ending struct {
 	code int
-	// verdict is the first word of the line, such as "OK" or "FAIL", and text is the rest.
+	// verdict is the first word of the line, such as "OK" or "FAIL", and text is the rest. Without a verdict, there
+	// is no line.
 	verdict, text string
 	// flag is the new state of the flag file, if there is such a file. "" leaves the file as it is.
 	flag FlagState
@@ -211,20 +211,33 @@ type exitError struct {
 	quiet bool
 }
 
-func (e *exitError) Error() string { return e.verdict + " " + e.text }
+func (e ending) String() string { return e.verdict + " " + e.text }
+
+// exitError is the failure of a step, which ends the script.
+type exitError struct{ ending }
+
+func (e *exitError) Error() string { return e.String() }
+
+// endingOf returns the end of a script whose step has failed.
+func endingOf(err error) ending {
+	if failure, is := errors.AsType[*exitError](err); is {
+		return failure.ending
+	}
+	return ending{code: exitKilled} // A wait was cut short: by a signal, or because a simulated node has gone down.
+}
 
 // end ends the script with a line about this node.
-func (s *Script) end(e exitError) error {
+func (s *Script) end(e ending) ending {
 	e.text = s.linePrefix() + " " + e.text
-	return &e
+	return e
 }
 
-func (s *Script) exitOK(text string) error {
-	return s.end(exitError{code: ExitOK, verdict: "OK", text: text})
+func (s *Script) exitOK(text string) ending {
+	return s.end(ending{code: ExitOK, verdict: "OK", text: text})
 }
 
-func (s *Script) exitFailed(code int, text string) error {
-	return s.end(exitError{code: code, verdict: "FAIL", text: text, flag: FlagFailed})
+func (s *Script) exitFailed(code int, text string) ending {
+	return s.end(ending{code: code, verdict: "FAIL", text: text, flag: FlagFailed})
 }
 
 // Exit statuses for a signal, as a shell reports them.
@@ -237,19 +250,18 @@ const (
 
 // run runs a script, prints its line and returns its exit status. When ctx is
 // done the script ends at its next wait with the status of the signal.
-func (s *Script) run(ctx context.Context, script func(ctx context.Context) error) int {
+func (s *Script) run(ctx context.Context, script func(ctx context.Context) ending) int {
 	s.startedAt = s.now()
 	s.linePrefix = func() string { return "node=" + s.Node() }
 	s.interrupted = func() error { return nil }
 	s.alerts, s.standsInFor = nil, ""
 	defer s.unlock()
-	err := script(ctx)
-	var end *exitError
+	end := script(ctx)
 	switch {
 	case ctx.Err() != nil:
 		return signalStatus(ctx)
-	case !errors.As(err, &end):
-		return exitKilled // Only the simulator gets here: Sleep fails when the simulated node goes down.
+	case end.verdict == "":
+		return end.code
 	}
 	if end.flag != "" {
 		s.markFlag(ctx, end.flag)

@@ -71,7 +71,7 @@ func takesNoGroups(status string) bool {
 func (s *Script) daemonNode() Commands { return s.Commands.On(s.standsInFor) }
 
 // checkOtherLeader ends a call of the monitor on a node that is not the leader.
-func (m *monitor) checkOtherLeader(ctx context.Context) error {
+func (m *monitor) checkOtherLeader(ctx context.Context) ending {
 	need, d := needGroup, Daemon{}
 	if !m.reportOnly {
 		need, d = m.askLeader(ctx)
@@ -98,7 +98,7 @@ func (m *monitor) checkOtherLeader(ctx context.Context) error {
 // checkActive ends a call of the monitor that has found the leader's daemon active. If the leadership has moved and
 // the group has not, no start script has restarted that daemon. But only a restart makes it load the configuration
 // and resume a recovery.
-func (m *monitor) checkActive(ctx context.Context, d Daemon) error {
+func (m *monitor) checkActive(ctx context.Context, d Daemon) ending {
 	loaded, leader := m.state.Loaded, ShortName(m.leader.Name)
 	if loaded == "" || m.reportOnly {
 		m.state.Loaded = leader

@@ -145,7 +145,7 @@ func (s *Script) lock(ctx context.Context, patience time.Duration) error {
 			return s.stateDirUnusable(err)
 		case s.now().Sub(s.startedAt) >= patience:
 			s.fault("another start or stop script holds the lock")
-			return &exitError{code: ExitLocked, verdict: "FAIL", text: "lock=held node=" + s.Node()}
+			return &exitError{ending{code: ExitLocked, verdict: "FAIL", text: "lock=held node=" + s.Node()}}
 		}
 		if err := s.sleep(ctx, lockPoll); err != nil {
 			return err
@@ -161,7 +161,7 @@ func (s *Script) unlock() {
 }
 
 // errStateDir says that the state folder cannot be used. It ends only a script that root has not called.
-var errStateDir error = &exitError{code: ExitStateDir, verdict: "FAIL", text: "statedir=unusable"}
+var errStateDir error = &exitError{ending{code: ExitStateDir, verdict: "FAIL", text: "statedir=unusable"}}
 
 func (s *Script) stateDirUnusable(err error) error {
 	s.fault("cannot use the state directory: " + err.Error())

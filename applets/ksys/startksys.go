@@ -4,8 +4,7 @@
 //
 // SRC is AIX's service manager. RMC is the part of RSCT that may start the daemon by itself at any time.
 //
-// Each path ends with an exitError, a success too. It has the exit status, the line to print, in which "vmr=" is the
-// state of the daemon, and the new state of the flag file. That file tells the monitor script how the start has gone.
+// In the line of output, "vmr=" is the state of the daemon. The flag file tells the monitor how the start has gone.
 
 package ksys
 
@@ -43,25 +42,25 @@ const (
 // then fails, so that PowerHA moves the group on. standin.go has the exception.
 func (s *Script) Start(ctx context.Context) int { return s.run(ctx, s.start) }
 
-func (s *Script) start(ctx context.Context) error {
+func (s *Script) start(ctx context.Context) ending {
 	s.linePrefix = func() string { return "node=" + s.Node() + " leader=" + s.leader.String() }
 	s.interrupted = s.startInterrupted
 	s.budget = StartBudget
 	if err := s.lock(ctx, startLockWait); errors.Is(err, errStateDir) && !s.notRoot {
 		s.fault("starting without the lock")
 	} else if err != nil {
-		return err
+		return endingOf(err)
 	}
 	s.resetCounter(noneLoaded) // The monitor forgets what it knew about the previous daemon.
 
 	if err := s.findLeader(ctx); err != nil {
-		return err
+		return endingOf(err)
 	}
 	switch {
 	case s.leader.Where == LeaderRemote:
 		if need, _ := s.askLeader(ctx); need != needStandIn {
 			s.inform("the group leader is " + s.leader.Name + ", so the resource group moves on")
-			return s.standBy(ctx, exitError{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
+			return s.standBy(ctx, ending{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
 		}
 		s.inform("the group leader " + s.leader.Name + " cannot take the resource group now, so this node stands in")
 		s.logError(s.Commands.StartDaemon(ctx, s.limit(RequestLimit))) // This node may be the next leader.
@@ -70,12 +69,12 @@ func (s *Script) start(ctx context.Context) error {
 		s.crit("group leader " + s.leader.String() + ": continuing as the leader, as configured")
 	case s.leader.Where == LeaderUnknown:
 		s.crit("group leader " + s.leader.String())
-		return s.standBy(ctx, exitError{code: StartLeaderUnknown, verdict: "FAIL", flag: FlagFailed})
+		return s.standBy(ctx, ending{code: StartLeaderUnknown, verdict: "FAIL", flag: FlagFailed})
 	}
 
 	before, err := s.knownDaemon(ctx)
 	if err != nil {
-		return err
+		return endingOf(err)
 	}
 	after := before
 	if before.State == DaemonActive || before.State == DaemonStopping {
@@ -89,20 +88,15 @@ func (s *Script) start(ctx context.Context) error {
 		case errors.Is(err, errStuck):
 			return s.exitFailed(StartNotActive, "vmr="+after.State.String()+" after stopsrc -c")
 		case err != nil:
-			return err
+			return endingOf(err)
 		}
 	}
-	pid, err := s.startDaemon(ctx, after)
-	if err != nil {
-		return err
-	}
-
-	return s.confirmLeader(ctx, "OK", fmt.Sprintf("pid=%d->%d", before.PID, pid))
+	return s.startDaemon(ctx, after, before.PID)
 }
 
 // leaveToMonitor ends a start in which the old process was stopped, but no new one stays active. While PowerHA
 // acquires the group, a failure would put it in ERROR. So the start passes, and the monitor keeps trying.
-func (s *Script) leaveToMonitor(ctx context.Context, why string) error {
+func (s *Script) leaveToMonitor(ctx context.Context, why string) ending {
 	// Only a start by PowerHA has a monitor behind it: the group is being acquired, and the startup monitor has made
 	// the flag file. Any other start fails, as does one for which clRGinfo gives no answer.
 	requested := s.flagless || s.Flag(ctx).Verdict == FlagFresh
@@ -117,20 +111,20 @@ func (s *Script) leaveToMonitor(ctx context.Context, why string) error {
 func (s *Script) startInterrupted() error {
 	switch {
 	case s.cancelled():
-		return s.end(exitError{code: StartCancelled, verdict: "CANCELLED", text: "by stopksys"})
+		return &exitError{s.end(ending{code: StartCancelled, verdict: "CANCELLED", text: "by stopksys"})}
 	case s.timeLeft() <= 0:
-		return s.exitFailed(StartNotActive, "timed out after 110 s")
+		return &exitError{s.exitFailed(StartNotActive, "timed out after 110 s")}
 	}
 	return nil
 }
 
 // confirmLeader ends the start, successfully only if this node is still the leader, or has to stand in for it. The
 // cluster may have split during the restart, and a node in the half without quorum must not report success.
-func (s *Script) confirmLeader(ctx context.Context, verdict, text string) error {
+func (s *Script) confirmLeader(ctx context.Context, verdict, text string) ending {
 	restarted := s.leader.Name
-	succeed := func() error {
+	succeed := func() ending {
 		s.resetCounter(ShortName(restarted)) // If the leader has changed, the monitor restarts the new one's daemon.
-		return s.end(exitError{code: ExitOK, verdict: verdict, text: text, flag: FlagStarted})
+		return s.end(ending{code: ExitOK, verdict: verdict, text: text, flag: FlagStarted})
 	}
 	for began := s.now(); ; {
 		s.leader = s.Commands.Leader(ctx, s.limit(QueryLimit), s.Self)
@@ -142,7 +136,7 @@ func (s *Script) confirmLeader(ctx context.Context, verdict, text string) error 
 			if need, _ := s.askLeader(ctx); need == needStandIn {
 				return succeed()
 			}
-			return s.end(exitError{
+			return s.end(ending{
 				code: StartLeaderMoved, verdict: "FAIL", text: "leader moved during the start", flag: FlagRejected,
 			})
 		case s.leader.Where == LeaderLocal || s.Config.AssumeLocal:
@@ -152,7 +146,7 @@ func (s *Script) confirmLeader(ctx context.Context, verdict, text string) error 
 			return s.exitFailed(StartLeaderUnknown, "leader unknown after the restart")
 		}
 		if err := s.sleep(ctx, leaderRetry); err != nil {
-			return err
+			return endingOf(err)
 		}
 	}
 }
@@ -167,7 +161,7 @@ func (s *Script) findLeader(ctx context.Context) error {
 		now, wait := s.now(), leaderRetry
 		switch {
 		case s.leader.Missing:
-			return s.exitFailed(ExitMissing, "lssrc is missing")
+			return &exitError{s.exitFailed(ExitMissing, "lssrc is missing")}
 		case s.leader.Where == LeaderLocal:
 			return nil
 		case s.leader.Where == LeaderRemote:
@@ -188,7 +182,7 @@ func (s *Script) findLeader(ctx context.Context) error {
 }
 
 // standBy starts the daemon on a node that is not the leader, unless it is running, and ends the script with e.
-func (s *Script) standBy(ctx context.Context, e exitError) error {
+func (s *Script) standBy(ctx context.Context, e ending) ending {
 	for began := s.now(); ; {
 		d := s.Commands.Daemon(ctx, s.limit(QueryLimit))
 		e.text = "vmr=" + d.State.String()
@@ -204,16 +198,15 @@ func (s *Script) standBy(ctx context.Context, e exitError) error {
 			return s.end(e)
 		}
 		if err := s.sleep(ctx, pollEvery); err != nil {
-			return err
+			return endingOf(err)
 		}
 	}
 }
 
-// startDaemon starts the daemon, unless RMC has done so, and returns its process id when it has been active for
-// activeStable. If the daemon exits again, it is started once more. Any error ends the script, possibly with success:
-// see leaveToMonitor.
-func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error) {
-	began := s.now()
+// startDaemon starts the daemon, unless RMC has done so, and ends the script when it has been active for
+// activeStable. If the daemon exits again, it is started once more.
+func (s *Script) startDaemon(ctx context.Context, d Daemon, oldPID int) ending {
+	began, pid := s.now(), 0
 	asked := began       // when a start was asked for
 	var active time.Time // since when pid is active; it is set whenever d is active
 	if d.State == DaemonActive {
@@ -226,11 +219,11 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 		down := d.State == DaemonDown && !comingUp
 		switch {
 		case d.State == DaemonAbsent:
-			return 0, s.exitFailed(StartAbsent, "vmr=absent")
+			return s.exitFailed(StartAbsent, "vmr=absent")
 		case d.State == DaemonActive && s.now().Sub(active) >= activeStable:
-			return pid, nil
+			return s.confirmLeader(ctx, "OK", fmt.Sprintf("pid=%d->%d", oldPID, pid))
 		case down && starts == maxStarts:
-			return 0, s.leaveToMonitor(ctx, "vmr=inoperative after two starts")
+			return s.leaveToMonitor(ctx, "vmr=inoperative after two starts")
 		case down:
 			if starts > 0 || !active.IsZero() {
 				s.warn(DaemonName + " fell back to inoperative, starting it again")
@@ -239,15 +232,15 @@ func (s *Script) startDaemon(ctx context.Context, d Daemon) (pid int, err error)
 			asked, active = s.now(), time.Time{}
 			err := s.daemonNode().StartDaemon(ctx, s.limit(RequestLimit))
 			if errors.Is(err, fs.ErrNotExist) {
-				return 0, s.exitFailed(ExitMissing, "startsrc is missing")
+				return s.exitFailed(ExitMissing, "startsrc is missing")
 			} else if err != nil {
 				s.fault(err.Error())
 			}
 		case s.now().Sub(began) >= activeWait:
-			return 0, s.leaveToMonitor(ctx, "vmr="+d.State.String()+" after 33 s")
+			return s.leaveToMonitor(ctx, "vmr="+d.State.String()+" after 33 s")
 		}
 		if err := s.sleep(ctx, pollEvery); err != nil {
-			return 0, err
+			return endingOf(err)
 		}
 		d = s.daemonNode().Daemon(ctx, s.limit(QueryLimit))
 		isNewProcess := active.IsZero() || d.PID != pid

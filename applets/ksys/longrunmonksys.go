@@ -3,7 +3,7 @@
 // with a restart or, if it has no restarts left, by moving the group. Only the leader accepts the group, so a move
 // without a new leader leaves it in the state ERROR, where nothing restarts KSYS. The monitor avoids that.
 //
-// Each call is a new process, which keeps its state in CounterFile. The methods end a call by returning an *exitError.
+// Each call is a new process, which keeps its state in CounterFile.
 //
 // KSYS is the daemon of IBM VM Recovery Manager, and PowerHA the cluster manager that keeps it available. RSCT is
 // IBM's cluster infrastructure, which elects one node as its group leader. The "budget" is the time that one call may
@@ -52,11 +52,11 @@ type monitor struct {
 func (s *Script) Longrun(ctx context.Context) int { return s.run(ctx, (&monitor{Script: s}).check) }
 
 // check asks for the daemon's state and the group leader, and repeats that a few times while either is unknown.
-func (m *monitor) check(ctx context.Context) error {
+func (m *monitor) check(ctx context.Context) ending {
 	m.budget = LongrunBudget - longrunMargin
 	if by, busy := m.restarting(); busy {
 		// The flag file stays, because a start script still has to mark it.
-		return &exitError{code: ExitOK, verdict: "SKIP", text: "restart-in-progress by=" + by + " node=" + m.Node()}
+		return ending{code: ExitOK, verdict: "SKIP", text: "restart-in-progress by=" + by + " node=" + m.Node()}
 	}
 	m.saved = m.counter()
 	m.state = m.saved
@@ -95,7 +95,7 @@ func (m *monitor) check(ctx context.Context) error {
 			return m.finishUnknown(ctx, d)
 		}
 		if err := m.sleep(ctx, longrunRetry); err != nil {
-			return err
+			return endingOf(err)
 		}
 	}
 }
@@ -103,7 +103,7 @@ func (m *monitor) check(ctx context.Context) error {
 // finishUnknown ends a call that could not find out the leader or the daemon's state. The first
 // Config.UnknownTolerance such calls in a row pass. Later ones fail, unless that would only put the group in ERROR: no
 // other node would accept it, and PowerHA would not restart it here.
-func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
+func (m *monitor) finishUnknown(ctx context.Context, d Daemon) ending {
 	if m.state.Unknown <= m.Config.UnknownTolerance {
 		m.warn("the state is unknown; tolerating that for now")
 		return m.finish(ExitOK, "WARN", "")
@@ -125,7 +125,7 @@ func (m *monitor) finishUnknown(ctx context.Context, d Daemon) error {
 
 // finish ends a call of the monitor with an exit status, and saves the state. verdict is "OK", "WARN" or "FAIL", and
 // begins the line in the log. A success like the one before is logged once an hour.
-func (m *monitor) finish(code int, verdict, detail string) error {
+func (m *monitor) finish(code int, verdict, detail string) ending {
 	now := m.now()
 	repeatedSuccess := verdict == "OK" && m.state.Verdict == verdict
 	quiet := repeatedSuccess && m.lately(m.state.Logged)
@@ -157,7 +157,7 @@ func (m *monitor) finish(code int, verdict, detail string) error {
 	// anything about the daemon, so the exit status stays.
 	_ = m.save()
 	text := strings.TrimSpace(m.linePrefix() + " " + detail)
-	return &exitError{code: code, verdict: verdict, text: text, quiet: quiet}
+	return ending{code: code, verdict: verdict, text: text, quiet: quiet}
 }
 
 // lately reports whether less than logEvery has passed since a time in Unix seconds.
@@ -167,7 +167,7 @@ func (m *monitor) lately(then int64) bool {
 }
 
 // healthy ends a call that has found nothing wrong with the daemon. Once an hour, it also checks all nodes' files.
-func (m *monitor) healthy(ctx context.Context) error {
+func (m *monitor) healthy(ctx context.Context) ending {
 	if !m.reportOnly && m.state.Verdict == "OK" && !m.lately(m.state.Logged) {
 		m.reportUnready(ctx)
 	}

@@ -21,10 +21,9 @@ const flagRounds = 3
 // start script must also have marked that file as started.
 func (s *Script) Startup(ctx context.Context) int { return s.run(ctx, s.startup) }
 
-// startup always returns an *exitError, even for a success. That has the exit status and the line to print. The
-// verdict "REQUEST" is the intended failure that makes PowerHA run the start script.
-func (s *Script) startup(ctx context.Context) error {
-	created := &exitError{code: StartupCreated, verdict: "REQUEST", text: "flag=created"}
+// startup has the verdict "REQUEST" for the intended failure that makes PowerHA run the start script.
+func (s *Script) startup(ctx context.Context) ending {
+	created := ending{code: StartupCreated, verdict: "REQUEST", text: "flag=created"}
 	for range flagRounds {
 		flag := s.Flag(ctx)
 		satisfiesPolicy := s.Config.Policy != PolicyStrict || flag.State == FlagStarted
@@ -32,9 +31,9 @@ func (s *Script) startup(ctx context.Context) error {
 		case flag.Err != nil:
 			return s.startWithoutFlag(ctx, flag.Err)
 		case flag.Verdict == FlagFresh && satisfiesPolicy:
-			return &exitError{code: ExitOK, verdict: "OK", text: "flag=" + string(flag.State)}
+			return ending{code: ExitOK, verdict: "OK", text: "flag=" + string(flag.State)}
 		case flag.Verdict == FlagFresh:
-			return &exitError{code: StartupNotStarted, verdict: "FAIL", text: "flag=" + string(flag.State)}
+			return ending{code: StartupNotStarted, verdict: "FAIL", text: "flag=" + string(flag.State)}
 		case flag.Verdict == FlagStale:
 			s.warn("flag file is stale: " + flag.Why)
 		case flag.Verdict == FlagUnsafe:
@@ -43,7 +42,7 @@ func (s *Script) startup(ctx context.Context) error {
 		}
 		if flag.Verdict != FlagAbsent {
 			s.remove(FlagFile) // If the file stays, createFlag fails, and the next round judges it again.
-			created = &exitError{code: StartupReplaced, verdict: "REQUEST", text: "flag=replaced"}
+			created = ending{code: StartupReplaced, verdict: "REQUEST", text: "flag=replaced"}
 		}
 		err := s.createFlag(ctx, FlagRequested)
 		switch {
@@ -59,16 +58,16 @@ func (s *Script) startup(ctx context.Context) error {
 
 // startWithoutFlag is for a node that cannot keep a flag file, such as one with a full disk. The monitor could not
 // tell its first call from the later ones, and would fail for ever. So it does the work of the start script itself.
-func (s *Script) startWithoutFlag(ctx context.Context, cause error) error {
+func (s *Script) startWithoutFlag(ctx context.Context, cause error) ending {
 	if s.notRoot {
-		return s.stateDirUnusable(cause)
+		return endingOf(s.stateDirUnusable(cause))
 	}
 	s.crit("cannot keep a flag file in " + s.Config.StateDir + ": " + cause.Error())
 	s.budget = StartBudget
 	// A call by hand must not restart a daemon that is at work.
 	states, _ := s.groupStates(ctx)
 	if slices.ContainsFunc(states, func(g GroupState) bool { return g.State == "ONLINE" && s.Self.Is(g.Node, 0) }) {
-		return &exitError{code: ExitOK, verdict: "OK", text: "statedir=unusable group=online"}
+		return ending{code: ExitOK, verdict: "OK", text: "statedir=unusable group=online"}
 	}
 	s.flagless = true
 	return s.start(ctx)

@@ -2,9 +2,8 @@
 // daemon through SRC, AIX's service manager, with increasing force. RMC, a part of IBM's cluster infrastructure RSCT,
 // may start the daemon again at any time. That is acceptable: the old process is gone, and the new one is on standby.
 //
-// KSYS is the controller of IBM's VM Recovery Manager, and PowerHA the cluster manager that runs it. A script always
-// ends with an error value: exitOK and exitFailed return one that carries the exit status and the line to print, in
-// which "vmr" is the daemon. s.fault only logs an error, and the script goes on.
+// KSYS is the controller of IBM's VM Recovery Manager, and PowerHA the cluster manager that runs it. In the line of
+// output, "vmr" is the daemon. s.fault only logs an error, and the script goes on.
 
 package ksys
 
@@ -29,11 +28,11 @@ const (
 // a node that lost the group must be able to stop driving recoveries whatever else is broken.
 func (s *Script) Stop(ctx context.Context) int { return s.run(ctx, s.stop) }
 
-func (s *Script) stop(ctx context.Context) error {
+func (s *Script) stop(ctx context.Context) ending {
 	s.budget = StopBudget
 	s.interrupted = func() error {
 		if s.timeLeft() <= 0 {
-			return s.exitFailed(StopUnknown, "timed out after 90 s")
+			return &exitError{s.exitFailed(StopUnknown, "timed out after 90 s")}
 		}
 		return nil
 	}
@@ -44,7 +43,7 @@ func (s *Script) stop(ctx context.Context) error {
 	if errors.Is(err, errStateDir) {
 		s.fault("stopping without the lock") // The daemon must stop even without a state directory.
 	} else if err != nil {
-		return err
+		return endingOf(err)
 	}
 
 	// Make the monitors forget the last start request, and what they knew about the daemon that is about to end.
@@ -58,7 +57,7 @@ func (s *Script) stop(ctx context.Context) error {
 	}
 	d, err := s.knownDaemon(ctx)
 	if err != nil {
-		return err
+		return endingOf(err)
 	}
 	if d.State == DaemonAbsent { // SRC has no such subsystem, whereas with DaemonDown it is only not running.
 		return s.exitOK("vmr=absent")
@@ -73,7 +72,7 @@ func (s *Script) stop(ctx context.Context) error {
 		case errors.Is(err, errStuck):
 			return s.exitFailed(StopStuck, "vmr="+d.State.String()+" after stopsrc -c")
 		case err != nil:
-			return err
+			return endingOf(err)
 		case d.State == DaemonActive:
 			s.warn("RMC keeps starting " + DaemonName + ": it was restarted and is on standby")
 			return s.exitOK("vmr=restarted by RMC")
@@ -177,10 +176,10 @@ func (s *Script) knownDaemon(ctx context.Context) (Daemon, error) {
 		case d.State != DaemonUnknown:
 			return d, nil
 		case tries == stateRetries && d.Missing:
-			return d, s.exitFailed(ExitMissing, "lssrc is missing")
+			return d, &exitError{s.exitFailed(ExitMissing, "lssrc is missing")}
 		case tries == stateRetries:
 			// The start script gets here too. Its StartNotActive has the same value as StopUnknown.
-			return d, s.exitFailed(StopUnknown, "vmr=unknown")
+			return d, &exitError{s.exitFailed(StopUnknown, "vmr=unknown")}
 		}
 		s.warn("state of " + DaemonName + " unknown: " + d.Why)
 		if err := s.sleep(ctx, stateRetry); err != nil {
