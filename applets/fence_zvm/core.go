@@ -206,23 +206,36 @@ type member struct {
 	forced bool
 	// seenOn says that the guest was seen on here.
 	seenOn bool
-	// activationAsked says that the guest's activation time was asked for before a Recycle.
-	activationAsked bool
-	// activationTime is the answer, or "" if there was none.
-	activationTime string
-	// activationCompared says that the time was asked for again since the last status, and was still the same.
-	activationCompared bool
-	// recycleAccepted says that the member has accepted a Recycle.
-	recycleAccepted bool
-	// recycleProven says that the guest was off after that. It may be on again.
-	recycleProven bool
-	// skipRecycle says that the guest is to be forced off and on instead.
-	skipRecycle bool
+	// recycle is how far a reboot by Image_Recycle has come.
+	recycle recycle
 	// consoleAsked says that the console output was asked for.
 	consoleAsked bool
 	// excused says that the member is unreachable and need not answer.
 	excused bool
 }
+
+// recycle is a reboot by Image_Recycle at one member.
+type recycle struct {
+	step recycleStep
+	// activationTime is when the guest was logged on before the Recycle, or "" if z/VM has not said that.
+	activationTime string
+	// proven says that the guest was off after the Recycle. It may be on again.
+	proven bool
+	// skipped says that the guest is to be forced off and on instead.
+	skipped bool
+}
+
+// recycleStep is what has happened last in a recycle.
+type recycleStep int
+
+const (
+	recycleUnasked  recycleStep = iota
+	recycleReady                // The guest's activation time was asked for.
+	recycleAccepted             // The member has accepted the Recycle.
+	recycleCompared             // The time was asked for again since the last status, and was still the same.
+)
+
+func (r *recycle) accepted() bool { return r.step >= recycleAccepted }
 
 // stage is how far the operation has come.
 type stage int
@@ -406,7 +419,7 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 		return
 	}
 	longest := c.plan.PollInterval
-	if m.recycleAccepted {
+	if m.recycle.accepted() {
 		longest = min(longest, cyclePause)
 	}
 	m.nextCallAt = now.Add(m.pause)
@@ -454,7 +467,8 @@ func earlier(a, b time.Time) time.Time {
 // answerStatus takes in the answer to Image_Status_Query.
 func (c *Core) answerStatus(now time.Time, i int, res result, names []string) {
 	m := &c.members[i]
-	m.fault, m.missing, m.activationCompared = nil, false, false
+	m.fault, m.missing = nil, false
+	m.recycle.step = min(m.recycle.step, recycleAccepted) // The time is to be compared again.
 	switch {
 	case res.is(codeStatusInactive) && contains(names, c.plan.Guest):
 		m.power = guestUnknown // The answer says "not active" but lists the guest as active, so ask again.
@@ -523,13 +537,15 @@ func (c *Core) answerChange(now time.Time, i int, function string, res result) {
 		m.changedAt = now
 		m.pause = firstPause
 		m.nextCallAt = now.Add(c.plan.PowerWait)
-		m.recycleAccepted = m.recycleAccepted || function == smapi.ImageRecycle
+		if function == smapi.ImageRecycle {
+			m.recycle.step = max(m.recycle.step, recycleAccepted)
+		}
 	case res.is(codeNotActive), res.is(codeNoSuchGuest) && function != smapi.ImageActivate:
 		return // The guest is not active on the system that was asked to log it off.
 	case res.is(codeNoSuchGuest) && mustExist: // The logon of a reboot shows that the name is wrong.
 		c.failMissing()
 	case function == smapi.ImageRecycle && res.permanent():
-		m.skipRecycle = true
+		m.recycle.skipped = true
 		c.warnf("%s; forcing the guest off and on instead", res.fault(c.prefix(i)).Detail)
 	default:
 		c.takeRefusal(i, res)
@@ -545,14 +561,14 @@ func (c *Core) answerActivationTime(now time.Time, i int, res result, names []st
 	if res.ret == 0 {
 		stamp = strings.Join(names, " ")
 	}
-	loggedOnAnew := stamp != "" && m.activationTime != "" && stamp != m.activationTime
+	loggedOnAnew := stamp != "" && m.recycle.activationTime != "" && stamp != m.recycle.activationTime
 	switch {
-	case !m.recycleAccepted:
-		m.activationTime, m.activationAsked, m.nextCallAt = stamp, true, now // The Recycle is next.
+	case !m.recycle.accepted():
+		m.recycle.activationTime, m.recycle.step, m.nextCallAt = stamp, recycleReady, now // The Recycle is next.
 	case loggedOnAnew:
-		m.power, m.askedAt, m.recycleProven = guestOff, now, true
+		m.power, m.askedAt, m.recycle.proven = guestOff, now, true
 	case res.ret == 0:
-		m.activationCompared, m.nextCallAt = true, now // It is the same activation as before.
+		m.recycle.step, m.nextCallAt = recycleCompared, now // It is the same activation as before.
 	default:
 		m.power = guestUnknown
 	}
@@ -654,7 +670,7 @@ func (c *Core) reportsOff(i int) bool {
 // accountedFor reports whether a member reports the guest off, has proven a Recycle, or need not answer.
 func (c *Core) accountedFor(i int) bool {
 	m := &c.members[i]
-	return c.reportsOff(i) || m.excused || m.recycleProven
+	return c.reportsOff(i) || m.excused || m.recycle.proven
 }
 
 // settled reports whether the core needs no further answer from a member. If there are several members, each must say
@@ -666,7 +682,7 @@ func (c *Core) accountedFor(i int) bool {
 func (c *Core) settled(i int) bool {
 	m := &c.members[i]
 	switch {
-	case m.excused, m.recycleProven:
+	case m.excused, m.recycle.proven:
 		return true
 	case c.stage == stageOn, c.openLogon() > 0:
 		return false
@@ -712,7 +728,7 @@ func (c *Core) givenUp(now time.Time, i int) bool {
 // time to shut down may have moved in that time.
 func (c *Core) forcedOff() bool {
 	h := &c.members[c.home]
-	if h.recycleProven {
+	if h.recycle.proven {
 		return true
 	}
 	return h.forced && c.reportsOff(c.home) && c.plan.ForceTime == smapi.Immediate
@@ -782,10 +798,10 @@ func (c *Core) waitsForOthers(i int) bool {
 func (c *Core) callNext(now time.Time, i int, acts *Actions) {
 	m := &c.members[i]
 	since := now.Sub(m.changedAt)
-	recycling := m.recycleAccepted && !m.skipRecycle
+	recycling := m.recycle.accepted() && !m.recycle.skipped
 	if recycling && since >= c.plan.PowerTimeout/2 {
 		// Accepted, but not proven in half of the time.
-		m.skipRecycle, m.changedAt = true, time.Time{}
+		m.recycle.skipped, m.changedAt = true, time.Time{}
 		c.warnf("%sImage_Recycle of guest %s cannot be proven; forcing it off and on instead",
 			c.prefix(i), c.plan.Guest)
 	}
@@ -807,9 +823,9 @@ func (c *Core) nextFunction(m *member, since time.Duration) (function, param str
 	}
 	// A Recycle logs the guest on by itself. So it is not used while an earlier request may still log the guest off:
 	// that request would hit the new boot.
-	cycle := c.plan.Cycle && c.plan.Action == agentproto.Reboot && !m.skipRecycle && c.openLogoff() == 0
+	cycle := c.plan.Cycle && c.plan.Action == agentproto.Reboot && !m.recycle.skipped && c.openLogoff() == 0
 	if cycle {
-		return m.nextRecycleFunction(), ""
+		return m.recycle.nextRecycleFunction(), ""
 	}
 	// Only an immediate logoff is repeated. Any other gives the guest time to shut down.
 	resendDue := since >= resendAfter && c.plan.ForceTime == smapi.Immediate
@@ -821,13 +837,13 @@ func (c *Core) nextFunction(m *member, since time.Duration) (function, param str
 
 // nextRecycleFunction chooses the next call of a reboot by Image_Recycle. The core asks for the activation time, sends
 // the Recycle, and then asks in turn for the status and for the activation time, until one of them shows the reboot.
-func (m *member) nextRecycleFunction() string {
+func (r *recycle) nextRecycleFunction() string {
 	switch {
-	case !m.activationAsked:
+	case r.step == recycleUnasked:
 		return smapi.ImageQueryActivateTime
-	case !m.recycleAccepted:
+	case r.step == recycleReady:
 		return smapi.ImageRecycle
-	case m.activationTime != "" && !m.activationCompared:
+	case r.step == recycleAccepted && r.activationTime != "":
 		return smapi.ImageQueryActivateTime
 	}
 	return smapi.ImageStatusQuery
@@ -873,7 +889,7 @@ func (c *Core) onlySilent(now time.Time) bool {
 		}
 		justAsked := m.fault == nil && m.pending.ID != 0 && now.Sub(m.sentAt) < SilentAfter
 		switch {
-		case m.recycleProven, c.reportsOff(i):
+		case m.recycle.proven, c.reportsOff(i):
 			off++
 		case !m.silent(), justAsked: // A member that was only just asked may still answer.
 			return false
@@ -887,7 +903,7 @@ func (c *Core) onlySilent(now time.Time) bool {
 // askSSI asks a member that has answered which members are down. The callers have checked onlySilent, so there is such
 // a member.
 func (c *Core) askSSI(now time.Time, acts *Actions) {
-	first := slices.IndexFunc(c.members, func(m member) bool { return m.power == guestOff || m.recycleProven })
+	first := slices.IndexFunc(c.members, func(m member) bool { return m.power == guestOff || m.recycle.proven })
 	c.query = c.newCall(now, first, smapi.SSIQuery, "ALL", "")
 	acts.Calls = append(acts.Calls, c.query)
 }
@@ -981,8 +997,8 @@ func (c *Core) startOn(now time.Time) {
 		m.fault, m.permanentFault = nil, false
 		m.changedAt = time.Time{}
 		m.pause, m.nextCallAt = firstPause, now
-		if m.recycleProven {
-			m.power, m.recycleProven = guestUnknown, false // The Recycle logs the guest on, so poll first.
+		if m.recycle.proven {
+			m.power, m.recycle.proven = guestUnknown, false // The Recycle logs the guest on, so poll first.
 		}
 	}
 }

@@ -91,7 +91,7 @@ func TestVerify(t *testing.T) {
 			strings.ReplaceAll(thrice, "@1", "@2") + perhaps},
 		{"another system has answered in a member's place", 3, excused, answers{ssi(0, "A", "B"), alone},
 			"SSI_Query@2 SSI_Query@3" + elsewhere},
-		{"a guest that was seen to cycle", 1, func(c *Core) { c.seenOn, c.members[0].recycleProven = true, true },
+		{"a guest that was seen to cycle", 1, func(c *Core) { c.seenOn, c.members[0].recycle.proven = true, true },
 			nil, ": off"},
 		{"a cluster without members, or with an error", 1, nil, answers{ssi(0), ssi(8, "A"), ssi(0)},
 			thrice + perhaps + "SMAPI SSI_Query"},
