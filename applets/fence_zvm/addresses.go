@@ -53,6 +53,7 @@ func (d *device) proveAddresses(ctx context.Context, p Plan) *agentproto.FaultEr
 	if fault, is := errors.AsType[*agentproto.FaultError](err); is {
 		why = fault.Detail
 	}
-	return &agentproto.FaultError{Fault: agentproto.StatusUnknown, Detail: "guest " + p.Guest +
-		" is on, but could not be proven off after a logoff, because " + string(fence.CauseOneAddress) + ": " + why}
+	return &agentproto.FaultError{Fault: agentproto.StatusUnknown, Cause: fence.CauseOneAddress | fence.CauseOf(err),
+		Detail: "guest " + p.Guest +
+			" is on, but could not be proven off after a logoff, because one of its addresses fails: " + why}
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim/zvmtest"
-	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // TestAddresses_AgreeWithOff: the test of a device passes exactly if the guest could be fenced after a logoff.
@@ -38,7 +37,7 @@ func TestAddresses_AgreeWithOff(t *testing.T) {
 				}
 				passed := b.stdin(options+"action=status\nverify_plug="+test+"\n") == 0
 				said := b.env.Stderr.String()
-				named := fence.CauseOneAddress.In(said) && strings.Contains(said, "ZVM2")
+				named := strings.Contains(said, "one of its addresses fails") && strings.Contains(said, "ZVM2")
 				if passed != tc.works || !passed && !named {
 					t.Errorf("%+v: the test %s has passed: %v: %s", tc, test, passed, said)
 				}

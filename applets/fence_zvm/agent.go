@@ -465,10 +465,10 @@ func (r *request) conclude(log *agentproto.Log, err error) int {
 		detail = r.action + " of " + strings.Join(r.plugs, ",") + ": " + detail
 	}
 	// A user whose TLS is not working is setting the device up, and would run into the lack of all_systems next.
-	if fence.CauseNoTLS.In(detail) && !r.values.Bool(AllSystems) {
+	if fault.Cause.Has(fence.CauseNoTLS) && !r.values.Bool(AllSystems) {
 		detail += "; " + LikelyAdvice
 	}
-	log.Fail(fault.Fault.String(), detail)
+	log.Fail(fault.FenceCause(), fault.Fault.String(), detail)
 	return agentproto.ExitFailed
 }
 

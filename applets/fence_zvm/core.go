@@ -980,9 +980,9 @@ func (c *Core) offFault() *agentproto.FaultError {
 		}
 	}
 	if c.anyOn() {
-		return &agentproto.FaultError{Fault: agentproto.WaitingOff, Detail: fault.Detail}
+		return &agentproto.FaultError{Fault: agentproto.WaitingOff, Cause: fault.Cause, Detail: fault.Detail}
 	}
-	return &agentproto.FaultError{Fault: fault.Fault, Detail: fault.Detail + notDown(c.ssi)}
+	return &agentproto.FaultError{Fault: fault.Fault, Cause: fault.Cause, Detail: fault.Detail + notDown(c.ssi)}
 }
 
 // startOn begins an attempt to switch the guest on.

@@ -73,7 +73,8 @@ func (r result) fault(where string) *agentproto.FaultError {
 	case r.function == smapi.ImageDeactivate || r.function == smapi.ImageRecycle:
 		f = agentproto.WaitingOff
 	}
-	return &agentproto.FaultError{Fault: f,
+	refusal := smapi.ResultError{Function: r.function, Return: r.ret, Reason: r.reason}
+	return &agentproto.FaultError{Fault: f, Cause: refusal.FenceCause(),
 		Detail: fmt.Sprintf("%sSMAPI %s returned %d/%d (%s: %s)", where, r.function, r.ret, r.reason, name, meaning)}
 }
 
@@ -97,7 +98,9 @@ func transportFault(address string, err error) *agentproto.FaultError {
 	if errors.Is(err, smapi.ErrTimeout) {
 		hint = "; login_timeout and shell_timeout set the limits"
 	}
-	return &agentproto.FaultError{Fault: faultOf(err), Detail: address + ": " + err.Error() + hint}
+	return &agentproto.FaultError{
+		Fault: faultOf(err), Cause: agentproto.CauseOf(err), Detail: address + ": " + err.Error() + hint,
+	}
 }
 
 // faultOf returns the Fence Agent API's fault for an error of the transport. LoginDenied is also the API's

@@ -90,7 +90,7 @@ func TestAgent_OpenRequests(t *testing.T) {
 	const (
 		order    = "function=Image_Deactivate,count=1,do="
 		rebooted = " [CNODE1 off CNODE1 on]"
-		deferred = string(fence.CauseOnDeferred)
+		deferred = "the node will be switched on later"
 	)
 	runCalls(t, []call{
 		{"", order + "stall-id,delay=13s", "exit 0 after 13s" + rebooted + "; !waiting up to"},

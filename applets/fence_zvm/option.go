@@ -12,7 +12,6 @@ import (
 	"strconv"
 
 	"github.com/haobox/haobox/internal/agentproto"
-	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // The names of the two agents.
@@ -29,12 +28,11 @@ const (
 const AllSystems = "all_systems"
 
 // DeclareAdvice says what to do about a device that cannot learn whether its z/VM is a member of an SSI cluster.
-// The text of fence.CauseSystemsUndeclared is the setting itself, "all_systems=1".
-const DeclareAdvice = "set " + string(fence.CauseSystemsUndeclared) + " if this one fence device names the only " +
-	"z/VM system or all members of its SSI cluster, or allow SSI_Query in VSMWORK1 AUTHLIST"
+const DeclareAdvice = "set all_systems=1 if this one fence device names the only z/VM " +
+	"system or all members of its SSI cluster, or allow SSI_Query in VSMWORK1 AUTHLIST"
 
 // LikelyAdvice is DeclareAdvice for a device that has not reached z/VM yet, so that SSI_Query may still be allowed.
-const LikelyAdvice = "unless the user may call SSI_Query, also set " + string(fence.CauseSystemsUndeclared) +
+const LikelyAdvice = "unless the user may call SSI_Query, also set all_systems=1" +
 	", with all members of an SSI cluster in one device"
 
 // ServerGuest is the SMAPI server for IUCV in z/VM's default configuration.

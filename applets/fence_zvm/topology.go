@@ -136,9 +136,9 @@ func (d *device) queryTopology(
 		}
 	}
 	if first < 0 {
-		return c, &agentproto.FaultError{
-			Fault: c.silent[0].Fault, Detail: "no member of the SSI cluster answers: " + c.silent[0].Detail,
-		}
+		fault := *c.silent[0]
+		fault.Detail = "no member of the SSI cluster answers: " + fault.Detail
+		return c, &fault
 	}
 	// Without an answer, a.SSI is empty. Then no member counts as down, and only all_systems makes the systems known.
 	// The 0 is the ID of the answer, which nothing needs here.
@@ -150,7 +150,9 @@ func (d *device) queryTopology(
 	systemsKnown := c.Declared || len(c.SSI.Members) > 0 || result{smapi.SSIQuery, a.Return, a.Reason}.standalone()
 	switch {
 	case len(c.silent) > 0 && !excused:
-		c.Gap = &agentproto.FaultError{Fault: c.silent[0].Fault, Detail: c.silent[0].Detail + notDown(c.SSI)}
+		fault := *c.silent[0]
+		fault.Detail += notDown(c.SSI)
+		c.Gap = &fault
 	case len(d.unreachable.hosts(c.SSI)) > c.Addresses:
 		c.Gap = fmt.Errorf("%w (%s)", ErrMembers, smapi.SystemNames(c.SSI.Members))
 	case !systemsKnown:

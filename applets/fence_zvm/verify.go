@@ -164,8 +164,8 @@ func (c *Core) listExistenceQuestions(first int) {
 
 // failMissing ends the operation because there is no such guest.
 func (c *Core) failMissing() {
-	c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown,
-		Detail: "z/VM " + string(fence.CauseNoGuest) + " " + c.plan.Guest +
+	c.fail(&agentproto.FaultError{Fault: agentproto.StatusUnknown, Cause: fence.CauseNoGuest,
+		Detail: "z/VM has no guest " + c.plan.Guest +
 			": refusing to report it as fenced; correct its name (port or plug) in the fence device"})
 }
 
@@ -350,6 +350,9 @@ func (c *Core) systemsUnknown(now time.Time, q Call, a *Answer, res result, some
 	fault.Detail = c.doubt("and") + " it is not known whether other z/VM systems can run it: " + fault.Detail
 	if !someDown {
 		fault.Detail += "; " + DeclareAdvice
+	}
+	if !someDown && a.Err == nil && res.permanent() { // Any other failure may pass without that advice.
+		fault.Cause |= fence.CauseSystemsUndeclared
 	}
 	if forbidden && c.plan.Action == agentproto.Reboot {
 		d.assumption, d.systemQuestions, d.tries = fault.Detail, nil, 0 // Image_Activate can still prove it.

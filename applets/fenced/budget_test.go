@@ -91,12 +91,12 @@ func (g *guest) login(urge api.LoginUrge, ended func(method.Ended)) (kill func()
 	l := fencing.Login{ID: len(g.turns) + 1, PasswordID: s.configured, ConfigVersion: 1, Servers: "vm"}
 	g.busy++
 	g.turns[l.ID] = func(ok bool) {
-		verdict, end := api.VerdictUnknown, method.Ended{Exit: 1, Detail: string(fence.CauseBadPassword)}
+		verdict, end := api.VerdictUnknown, method.Ended{Exit: 1, Cause: fence.CauseBadPassword}
 		switch {
-		case !ok: // The text says why.
+		case !ok: // The cause says why.
 			end.Failure = method.CannotExec
 		case s.away:
-			end.Detail = string(fence.CauseConnectionRefused)
+			end.Cause = fence.CauseConnectionRefused
 		case l.PasswordID == s.accepted:
 			verdict, end, s.wrong = api.VerdictAccepted, method.Ended{}, 0
 			g.logins++

@@ -5,11 +5,13 @@
 package fenced
 
 import (
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -113,7 +115,11 @@ func (d *Daemon) beginProof(world Prover, id cluster.NodeID) {
 		const nodeIsRunning = true // Only members are proven, and the core drops the proof of one that has gone.
 		proof := method.ProofOfStatus(conf, n, done.Result.Entries, nodeIsRunning)
 		proof.Routine = true
-		d.Step(fencing.Proved{Proof: proof})
+		proved := fencing.Proved{Proof: proof}
+		if i := slices.IndexFunc(proof.Answers, api.DeviceAnswer.Failed); i >= 0 {
+			proved.Cause = done.Result.Entries[i].Cause // The proof has one answer for each entry, in the same order.
+		}
+		d.Step(proved)
 	})
 }
 

@@ -10,10 +10,10 @@ import (
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/clustersim"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // prover is a node in a world that proves.
@@ -195,7 +195,7 @@ func TestProve_ByHand(t *testing.T) {
 func TestProve_Fencing(t *testing.T) {
 	t.Parallel()
 	a, b := provers(t, func(p *prover) { p.hangs = true })
-	a.hangs, a.fences = false, method.Ended{Exit: 1, Detail: agentproto.PrivilegesMissing.String()}
+	a.hangs, a.fences = false, method.Ended{Exit: 1, Cause: fence.CausePrivileges}
 	b.Close()
 	if len(b.did) != 1 {
 		t.Errorf("at its end, a daemon with a question did %q", b.did)
@@ -279,4 +279,18 @@ func TestProve_HoldOff(t *testing.T) {
 	a.hasAsked(t, 0)
 	a.sim.Run(2 * time.Second)
 	a.hasAsked(t, 1)
+}
+
+// TestProve_GraceByCause: the cause says whether a failure gets time to pass, whatever the message advises.
+func TestProve_GraceByCause(t *testing.T) {
+	t.Parallel()
+	for cause, want := range map[fence.Cause]string{
+		fence.CauseNoTLS: bothProven, fence.CauseSystemsUndeclared: "proven by n2, failed by n1",
+	} {
+		a, _ := provers(t)
+		a.status = method.Ended{Exit: 1, Detail: "also set all_systems=1", Cause: cause}
+		a.Step(fencing.ProveAgain{})
+		a.knows(t, 5*time.Second, want)
+		a.knows(t, time.Minute, "proven by n2, failed by n1")
+	}
 }

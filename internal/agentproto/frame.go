@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/conf/secrets"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
@@ -54,6 +55,7 @@ type Frame struct {
 // metadata by itself, and calls do for all other actions. It returns the exit status.
 func (f *Frame) Run(env platform.Env, line *CommandLine, do func(action string, v *Values, log *Log) int) int {
 	log := &Log{clock: env.Clock, stderr: env.Stderr, syslog: env.Log}
+	defer log.tellCause(env)
 	v, err := f.read(env, line)
 	if err != nil {
 		return log.Usage(err)
@@ -150,8 +152,9 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 		case err != nil:
 			return "", usagef("Failed: password_script could not be run: %v", err)
 		case res.TimedOut:
-			return "", usagef("Failed: password_script gave no answer in %v and was stopped",
-				phrase.Duration(v.scale(PasswordScriptLimit)))
+			return "", fence.Mark(fence.CauseTooSlow, usagef(
+				"Failed: password_script gave no answer in %v and was stopped",
+				phrase.Duration(v.scale(PasswordScriptLimit))))
 		case !res.OK():
 			return "", usagef("Failed: password_script exited with status %d; run it by hand to see why", res.ExitCode)
 		}

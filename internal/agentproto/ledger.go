@@ -38,7 +38,7 @@ const (
 )
 
 // ErrOnDeferred means that a reboot has left the guest off, and that another run will switch it on.
-var ErrOnDeferred = errors.New(string(fence.CauseOnDeferred) + ", so that the recovery need not wait for that")
+var ErrOnDeferred = errors.New("the node will be switched on later, so that the recovery need not wait for that")
 
 // Ledger knows the open power requests: those that were sent and may still be executed. It is safe for concurrent use.
 type Ledger struct {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"sync"
 
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -23,6 +24,8 @@ type Log struct {
 	debug io.Writer // It is nil without a debug file.
 	// warned has the texts of WarnOnce.
 	warned sync.Map
+	// cause is that of the result.
+	cause fence.Cause
 }
 
 // line writes one line to the debug file, and to standard error if show.
@@ -38,7 +41,8 @@ func (l *Log) line(show bool, level, text string) {
 
 // Fail says why the agent fails: the text that scripts know, and on a line
 // of its own the detail.
-func (l *Log) Fail(text, detail string) {
+func (l *Log) Fail(cause fence.Cause, text, detail string) {
+	l.cause = cause
 	l.line(!l.quiet, "ERROR", text)
 	if detail != "" {
 		l.line(!l.quiet, "ERROR", detail)
@@ -58,12 +62,14 @@ func (l *Log) Notice(text string) {
 	l.syslog.Info(text)
 }
 
-// NotSwitchedOn says why a reboot has left its guest off. fenced reads ErrOnDeferred, so quiet does not hide that.
+// NotSwitchedOn says why a reboot has left its guest off. An older fenced reads ErrOnDeferred, so quiet
+// does not hide that.
 func (l *Log) NotSwitchedOn(err error) {
 	if !errors.Is(err, ErrOnDeferred) {
 		l.Warn(WaitingOn.String() + ": " + err.Error())
 		return
 	}
+	l.cause = fence.CauseOnDeferred
 	l.line(true, "INFO", ErrOnDeferred.Error())
 	l.syslog.Info(ErrOnDeferred.Error())
 }
@@ -84,7 +90,7 @@ func (l *Log) Success(text string, attrs ...any) {
 
 // Usage reports a fault of the options, and returns the exit status.
 func (l *Log) Usage(err error) int {
-	l.Fail(err.Error(), "Please use '-h' for usage")
+	l.Fail(fence.CauseOf(err), err.Error(), "Please use '-h' for usage")
 	return ExitFailed
 }
 

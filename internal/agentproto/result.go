@@ -55,7 +55,7 @@ func (f Fault) String() string {
 	case StatusUnknown:
 		return "Failed: Unable to obtain correct plug status or plug is not available"
 	case PrivilegesMissing:
-		return "Failed: " + string(fence.CausePrivileges)
+		return "Failed: The user does not have the correct privileges to do the requested action."
 	}
 	return "Failed: Generic error"
 }
@@ -65,6 +65,8 @@ func (f Fault) String() string {
 type FaultError struct {
 	Fault  Fault
 	Detail string
+	// Cause is what fenced needs to know beyond the fault.
+	Cause fence.Cause
 }
 
 func (e *FaultError) Error() string {

@@ -25,13 +25,13 @@ func ExpiredRemedy(device string) string {
 // remedy names it, and why is the message without the agent's own advice. Otherwise remedy is "", and why is the whole
 // message.
 func Diagnose(device, message string) (why, remedy string) {
-	switch {
-	case fence.CauseUntrusted.In(message):
+	switch cause := fence.Guess(message); {
+	case cause.Has(fence.CauseUntrusted):
 		const forTheAgentAlone = ": give the CA certificate (ssl_ca=FILE)"
 		return strings.ReplaceAll(message, forTheAgentAlone, ""), TrustRemedy(device)
-	case fence.CauseExpired.In(message):
+	case cause.Has(fence.CauseExpired):
 		return strings.ReplaceAll(message, ": renew it, or correct the clock", ""), ExpiredRemedy(device)
-	case fence.PasswordRefused(message):
+	case cause.Has(fence.PasswordRefused):
 		return strings.TrimSuffix(message, "; "+PasswordRemedy), PasswordRemedy
 	}
 	return message, ""

@@ -400,18 +400,18 @@ func (f Facts) fenceFault(node string) *FenceFault {
 		return nil
 	}
 	fault := &FenceFault{Device: a.Device, AskedBy: s.By}
-	switch {
+	switch cause := fence.Guess(a.Detail); {
 	case a.Outcome == api.OutcomeDenied:
 		fault.Reason = FaultAuthority
-	case fence.PasswordRefused(a.Detail):
+	case cause.Has(fence.PasswordRefused):
 		fault.Reason = FaultPassword
-	case fence.CauseUntrusted.In(a.Detail):
+	case cause.Has(fence.CauseUntrusted):
 		fault.Reason = FaultCertificate
-	case fence.CauseExpired.In(a.Detail):
+	case cause.Has(fence.CauseExpired):
 		fault.Reason = FaultExpired
-	case fence.CauseConnectionRefused.In(a.Detail):
+	case cause.Has(fence.CauseConnectionRefused):
 		fault.Reason = FaultRefused
-	case fence.Unreachable(a.Detail):
+	case cause.Has(fence.CauseUnreachable):
 		fault.Reason = FaultUnreachable
 	}
 	return fault

@@ -137,12 +137,12 @@ func broken(s api.ProofStatus) finding.Finding {
 	}
 	why, remedy := api.Diagnose(a.Device, a.Detail)
 	remedy = cmp.Or(remedy, `fix the device, or change it with "haobox fence set"; then run "haobox fence check"`)
-	switch {
+	switch cause := fence.Guess(a.Detail); {
 	case a.Outcome == api.OutcomeDenied:
 		remedy = `let the device's user switch the node off, then run "haobox fence check --retry-password"`
-	case fence.PasswordRefused(why):
+	case cause.Has(fence.PasswordRefused):
 		refuses := "z/VM refuses the password (BAD_USER_PW or PW_EXPIRED)"
-		if fence.CauseLogonRefused.In(why) {
+		if cause.Has(fence.CauseLogonRefused) {
 			refuses = "the HMC refuses the password"
 		}
 		why = refuses + ", so it is no longer sent"

@@ -59,7 +59,8 @@ func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comma
 		status, err := r.execute(ctx)
 		if err != nil {
 			what := strings.TrimSuffix(action+" of "+v.Text("plug"), " of ") // Some actions have no plug.
-			log.Fail(faultOf(err).String(), what+": "+err.Error())
+			fault := faultOf(err)
+			log.Fail(fault.Cause()|agentproto.CauseOf(err), fault.String(), what+": "+err.Error())
 			return agentproto.ExitFailed
 		}
 		return status

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/fence_zvm/hmcsim"
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -290,4 +291,20 @@ func FuzzDecode(f *testing.F) {
 			t.Errorf("status %d gives %+v and %v", status, o, err)
 		}
 	})
+}
+
+func TestAgent_TellsCause(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, nil)
+	r.env.Vars[agentproto.CauseVariable] = "1"
+	for options, want := range map[string]fence.Cause{
+		"action=status":               0,
+		"action=status;password=bad":  fence.CauseLogonRefused,
+		"action=off;username=watcher": fence.CausePrivileges,
+	} {
+		said := r.run(Power, "plug=C/LP1;"+options)
+		if !strings.HasSuffix(said, fmt.Sprintf("\n%s=%d\n", agentproto.CauseVariable, want)) {
+			t.Errorf("%s: %q, want the cause %d", options, said, want)
+		}
+	}
 }

@@ -40,7 +40,7 @@ var (
 	// errNoAnswer means that the HMC may have received a request, and done the work.
 	errNoAnswer = errors.New("no answer")
 	// errRefused means that the HMC does not accept the user or the password.
-	errRefused = errors.New(string(fence.CauseLogonRefused))
+	errRefused = fence.Mark(fence.CauseLogonRefused, errors.New("the logon was refused"))
 )
 
 // passwordAdvice follows an error about a password.

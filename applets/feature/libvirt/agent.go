@@ -54,7 +54,7 @@ func (a Agent) Run(ctx context.Context, env platform.Env, line *agentproto.Comma
 			what := strings.TrimSuffix(action+" of "+v.Text("plug"), " of ") // Some actions have no plug.
 			// An error that is not a failure gives the zero value, whose fault is agentproto.GenericError.
 			f, _ := errors.AsType[failure](err)
-			log.Fail(f.fault.String(), what+": "+err.Error())
+			log.Fail(f.fault.Cause()|agentproto.CauseOf(err), f.fault.String(), what+": "+err.Error())
 			return agentproto.ExitFailed
 		}
 		return status

@@ -23,6 +23,7 @@ import (
 	"github.com/digitalocean/go-libvirt/socket/dialers"
 
 	"github.com/haobox/haobox/internal/agentproto"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
@@ -39,7 +40,7 @@ const (
 )
 
 // errNoAnswer means that a wait for libvirt has reached its limit.
-var errNoAnswer = errors.New("no answer")
+var errNoAnswer = fence.Mark(fence.CauseTooSlow, errors.New("no answer"))
 
 // Conn is a connection to the libvirt of one host. Any goroutine may use it.
 type Conn struct {

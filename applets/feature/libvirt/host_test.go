@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/agentproto"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -88,7 +89,7 @@ func serve(t *testing.T, f func(net.Conn)) string {
 func TestAgent_WithoutLibvirt(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ says, limit, want string }{
-		{"", "0.05", "no answer in 50 ms"},
+		{"", "0.05", fmt.Sprintf("no answer in 50 ms\n%s=%d\n", agentproto.CauseVariable, fence.CauseTooSlow)},
 		{"SSH-2.0-OpenSSH\r\n", "0", "is not libvirt"},
 		{"\x00\x00\x00\x04", "0", "is not libvirt"},
 	} {
@@ -98,7 +99,7 @@ func TestAgent_WithoutLibvirt(t *testing.T) {
 		})
 		env := platformtest.NewEnv(t)
 		input := fmt.Sprintf("action=off\nport=g\nuri=qemu+tcp://%s/system\nlogin_timeout=%s\n", address, c.limit)
-		env.Clock.Auto = false
+		env.Clock.Auto, env.Vars[agentproto.CauseVariable] = false, "1"
 		status := Agent{}.Run(t.Context(), env.WithStdin(input), nil)
 		if status != agentproto.ExitFailed || !strings.Contains(env.Stderr.String(), c.want) {
 			t.Errorf("%q: status %d, %s", c.says, status, env.Stderr)

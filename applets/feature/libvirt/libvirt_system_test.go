@@ -135,8 +135,8 @@ func realEnv(t *testing.T) *platformtest.Env {
 	return env
 }
 
-// fence runs the agent, and expects a status and a part of its output. more has further options.
-func fence(t *testing.T, uri, action, plug string, status int, says string, more ...string) {
+// fenceAt runs the agent, and expects a status and a part of its output. more has further options.
+func fenceAt(t *testing.T, uri, action, plug string, status int, says string, more ...string) {
 	t.Helper()
 	env := realEnv(t)
 	input := fmt.Sprintf("uri=%s\naction=%s\nport=%s\nlogin_timeout=60\nshell_timeout=60\n%s\n",
@@ -214,29 +214,29 @@ func TestReal_Ends(t *testing.T) {
 	h := startHost(t, "a")
 	h.load("define", "g")
 	r := watch(t, h.uri)
-	fence(t, h.uri, "status", "nobody", failed, "no host in uri has such a guest")
-	fence(t, h.uri, "status", "g", failed, "has not seen it stop")
-	fence(t, h.uri, "on", "g", ok, "Powered ON")
-	fence(t, h.uri, "list-status", "", ok, ",ON\n")
-	fence(t, h.uri+"-ro", "off", "g", failed, "correct privileges")
+	fenceAt(t, h.uri, "status", "nobody", failed, "no host in uri has such a guest")
+	fenceAt(t, h.uri, "status", "g", failed, "has not seen it stop")
+	fenceAt(t, h.uri, "on", "g", ok, "Powered ON")
+	fenceAt(t, h.uri, "list-status", "", ok, ",ON\n")
+	fenceAt(t, h.uri+"-ro", "off", "g", failed, "correct privileges")
 
 	h.virsh("suspend g; resume g; qemu-monitor-command g --hmp 'o /b 0x505 1'") // The guest's word for a panic.
 	r.expect(api.VoteFailed, api.VoteOff)
-	fence(t, h.uri, "status", "g", ok, "ON")
-	fence(t, h.uri, "reboot", "g", ok, "Rebooted")
+	fenceAt(t, h.uri, "status", "g", ok, "ON")
+	fenceAt(t, h.uri, "reboot", "g", ok, "Rebooted")
 	r.expect(api.VoteOff)
 
 	h.signal("KILL", "pid", "")
 	r.expect(connected, api.VoteOff)
 	h.signal("KILL", "qemu/g.pid", "")
 	r.expect(api.VoteOff)
-	fence(t, h.uri, "status", "g", off, "OFF")
+	fenceAt(t, h.uri, "status", "g", off, "OFF")
 
 	h.load("create", "g2")
 	if err := r.watcher.checkProvable(t.Context(), r.watcher.devices[0], "g2"); err == nil {
 		t.Error("a transient guest may be switched off early")
 	}
-	fence(t, h.uri, "reboot", "g2", ok, "was transient")
+	fenceAt(t, h.uri, "reboot", "g2", ok, "was transient")
 }
 
 func TestReal_Doubts(t *testing.T) {
@@ -244,17 +244,17 @@ func TestReal_Doubts(t *testing.T) {
 	h := startHost(t, "a")
 	h.load("define", "g")
 	h.virsh("start g; managedsave g")
-	fence(t, h.uri, "status", "g", ok, "ON")
-	fence(t, h.uri, "off", "g", ok, "Powered OFF")
-	fence(t, h.uri, "status", "g", off, "OFF")
+	fenceAt(t, h.uri, "status", "g", ok, "ON")
+	fenceAt(t, h.uri, "off", "g", ok, "Powered OFF")
+	fenceAt(t, h.uri, "status", "g", off, "OFF")
 
 	h.virsh("start", "g")
 	h.signal("STOP", "pid", "")
-	fence(t, h.uri, "status", "g", failed, "no answer in 100 ms", "login_timeout=0.1")
+	fenceAt(t, h.uri, "status", "g", failed, "no answer in 100 ms", "login_timeout=0.1")
 	h.signal("KILL", "pid", "rm qemu/g.xml") // libvirtd forgets the guest, which runs on.
 	h.await()
-	fence(t, h.uri, "status", "g", failed, "has not seen it stop")
-	fence(t, h.uri, "off", "g", failed, `"write" lock`)
+	fenceAt(t, h.uri, "status", "g", failed, "has not seen it stop")
+	fenceAt(t, h.uri, "off", "g", failed, `"write" lock`)
 }
 
 func TestReal_Migration(t *testing.T) {
@@ -277,14 +277,14 @@ func TestReal_Migration(t *testing.T) {
 		}
 		return nil
 	})
-	fence(t, a.uri, "off", "g", failed, "it has migrated from")
-	fence(t, a.uri, "on", "g", failed, "it has migrated from")
-	fence(t, both, "status", "g", ok, "ON")
+	fenceAt(t, a.uri, "off", "g", failed, "it has migrated from")
+	fenceAt(t, a.uri, "on", "g", failed, "it has migrated from")
+	fenceAt(t, both, "status", "g", ok, "ON")
 	b.virsh("destroy", "g")
 	r.expect(api.VoteOff)
-	fence(t, both, "status", "g", off, "OFF")
+	fenceAt(t, both, "status", "g", off, "OFF")
 
 	b.virsh("domjobinfo", "g", "--completed") // Now b forgets the arrival.
-	fence(t, both, "status", "g", failed, "remembers its arrival")
-	fence(t, both, "off", "g", ok, "Already OFF")
+	fenceAt(t, both, "status", "g", failed, "remembers its arrival")
+	fenceAt(t, both, "off", "g", ok, "Already OFF")
 }

@@ -85,8 +85,8 @@ var (
 	// ErrDisplaced means that the listener has given up for a while, because its subscriptions do not last.
 	ErrDisplaced = errors.New("z/VM keeps ending the subscription, and may allow only one for each user")
 	// ErrWithheld means that a password was not sent, because z/VM has refused it before.
-	ErrWithheld = errors.New(
-		"z/VM has refused this password (BAD_USER_PW or PW_EXPIRED), and may revoke the user if it is sent again")
+	ErrWithheld = fence.Mark(fence.CauseBadPassword, errors.New(
+		"z/VM has refused this password (BAD_USER_PW or PW_EXPIRED), and may revoke the user if it is sent again"))
 )
 
 // Listener follows what one z/VM system reports about its guests. Its functions are
@@ -221,19 +221,8 @@ func (l *Listener) unsubscribeIfBlocked(ctx context.Context, client *smapi.Clien
 	}
 }
 
-func isRefusal(err error, why smapi.Class) bool {
-	r, is := errors.AsType[*smapi.ResultError](err)
-	return is && smapi.Classify(r.Function, r.Return, r.Reason) == why
-}
-
 // WrongPassword reports whether an error says that z/VM refuses the password.
-func WrongPassword(err error) bool {
-	if isRefusal(err, smapi.Credentials) || errors.Is(err, ErrWithheld) {
-		return true
-	}
-	fault, _ := errors.AsType[*agentproto.FaultError](err)
-	return fault != nil && fence.PasswordRefused(fault.Detail)
-}
+func WrongPassword(err error) bool { return fence.CauseOf(err).Has(fence.PasswordRefused) }
 
 // needsAdministrator reports whether z/VM has refused the password or the function, so that asking again is useless.
 func needsAdministrator(err error) bool {

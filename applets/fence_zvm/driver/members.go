@@ -3,6 +3,7 @@ package zvmdriver
 import (
 	"cmp"
 	"context"
+	"errors"
 
 	zvm "github.com/haobox/haobox/applets/fence_zvm"
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
@@ -42,7 +43,10 @@ func (l *Listener) Members(ctx context.Context) (ssi smapi.SSI, err error) {
 }
 
 // Forbidden reports whether an error says that the SMAPI user lacks an authority.
-func Forbidden(err error) bool { return isRefusal(err, smapi.Privilege) }
+func Forbidden(err error) bool {
+	r, is := errors.AsType[*smapi.ResultError](err)
+	return is && smapi.Classify(r.Function, r.Return, r.Reason) == smapi.Privilege
+}
 
 // querySSI asks a system for its SSI cluster. alone says that it is not in one.
 func querySSI(ctx context.Context, client *smapi.Client) (ssi smapi.SSI, alone bool, err error) {

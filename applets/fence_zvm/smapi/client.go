@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
@@ -32,7 +33,7 @@ var (
 	ErrTLSServer = errors.New("the server expects TLS; use it, for a fence agent with ssl=1")
 	// ErrTimeout means that a limit of the client passed. It comes with ErrConnect or
 	// ErrLost.
-	ErrTimeout = errors.New("time limit passed")
+	ErrTimeout = fence.Mark(fence.CauseTimeout, errors.New("time limit passed"))
 )
 
 // TransportError means that no answer arrived. errors.Is matches both its Kind and

@@ -3,6 +3,8 @@ package smapi
 import (
 	"fmt"
 	"strings"
+
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // ResultError is an answer of the server other than success.
@@ -391,4 +393,21 @@ func ValidUserID(name string) bool {
 // inClass reports whether s has only capital letters, digits and the characters of extra.
 func inClass(s, extra string) bool {
 	return strings.Trim(s, "ABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"+extra) == ""
+}
+
+// FenceCause returns what the refusal means for a fence device, or 0.
+func (e *ResultError) FenceCause() fence.Cause {
+	switch name, _ := Describe(e.Function, e.Return, e.Reason); name {
+	case "BAD_USER_PW":
+		return fence.CauseBadPassword
+	case "PW_EXPIRED":
+		return fence.CausePasswordExpired
+	case "NOT_AUTH_ESM":
+		return fence.CauseSecurityManagerDenies
+	case "ESM_FAIL", "PW_CHECK_FAIL":
+		return fence.CauseSecurityManagerFailed
+	case "NOT_AUTH_SERVER", "AUTHFILE_MISSING":
+		return fence.CauseNotInAuthList
+	}
+	return 0
 }

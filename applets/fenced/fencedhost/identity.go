@@ -216,7 +216,7 @@ func (w *identityWatch) ask(ctx context.Context, device config.FenceOptions) (re
 		switch {
 		case fault == nil:
 			return api.VerdictAccepted
-		case fence.PasswordRefused(fault.Error()):
+		case fence.CauseOf(fault).Has(fence.PasswordRefused):
 			return api.VerdictRefused
 		}
 		return api.VerdictUnknown

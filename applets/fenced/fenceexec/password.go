@@ -63,14 +63,14 @@ func (p *Passwords) runOwn(ctx context.Context, r Runner, s method.Start) method
 	}
 	id := account.PasswordID
 	if p.refusals[id] != nil {
-		return notRun(s, p.refusals[id].Error())
+		return notRun(s, p.refusals[id])
 	}
 	turn, err := p.awaitTurn(ctx, api.LoginRequest{Password: id, Servers: account.Servers(), Urge: api.UrgeRoutine})
 	switch {
 	case err != nil:
-		return notRun(s, err.Error())
+		return notRun(s, err)
 	case !turn.OK: // The cluster knows that the password was refused.
-		return notRun(s, account.Withheld.Error())
+		return notRun(s, account.Withheld)
 	}
 	result := api.LoginResult{ID: turn.ID, Password: id, Servers: account.Servers()}
 	defer func() { p.endTurn(ctx, result) }()
@@ -85,7 +85,7 @@ func (p *Passwords) runOwn(ctx context.Context, r Runner, s method.Start) method
 		result.Verdict, p.refusals[id] = account.Try(ctx)
 	}
 	if p.refusals[id] != nil {
-		return notRun(s, p.refusals[id].Error())
+		return notRun(s, p.refusals[id])
 	}
 	ended := r.start(ctx, r.withSingleLogin(s))
 	result.Verdict = cmp.Or(r.verdictOf(ctx, s, ended), result.Verdict) // An unknown verdict is zero.

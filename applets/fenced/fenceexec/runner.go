@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/agentproto"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 )
@@ -79,7 +81,7 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 		err = r.CheckAgent(s.Agent)
 	}
 	if err != nil {
-		return notRun(s, err.Error())
+		return notRun(s, err)
 	}
 	s = r.withLongerLimits(ctx, s)
 	switch {
@@ -99,13 +101,19 @@ func (r Runner) Run(ctx context.Context, s method.Start) method.Ended {
 func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 	file, err := Find(r.Env, s.Agent)
 	if err != nil {
-		return notRun(s, fmt.Sprintf("%s: %v", s.Agent, err))
+		if errors.Is(err, os.ErrNotExist) {
+			err = fence.Mark(fence.CauseNoSuchFile, err)
+		}
+		return notRun(s, fmt.Errorf("%s: %w", s.Agent, err))
 	}
 	ev := method.Ended{ID: s.ID, Exit: -1} // It stays -1 unless the agent exits by itself.
 	out := &output{hide: s.Hide, name: path.Base(s.Agent), debugf: r.Debugf}
-	environ := r.Env.Environ()
+	environ := slices.Clone(r.Env.Environ())
+	if IsBuiltin(r.Env, s.Agent) {
+		environ = append(environ, agentproto.CauseVariable+"=1")
+	}
 	if s.Ticket != "" { // With a ticket, the agent asks fenced for permission before it switches the node off.
-		environ = append(slices.Clone(environ), agentproto.TicketVariable+"="+s.Ticket)
+		environ = append(environ, agentproto.TicketVariable+"="+s.Ticket)
 	}
 	res, err := r.Env.Runner.Run(ctx,
 		platform.Cmd{Path: file, Args: []string{s.Agent}, Env: environ, Stdin: bytes.NewReader(r.input(ctx, s)),
@@ -139,6 +147,10 @@ func (r Runner) start(ctx context.Context, s method.Start) method.Ended {
 		case out.said.reason != "":
 			ev.Detail = fmt.Sprintf("exit status %d: %s", res.ExitCode, out.said.reason)
 		}
+	}
+	ev.Cause = out.cause
+	if !out.toldCause {
+		ev.Cause = fence.Guess(ev.Detail)
 	}
 	failedWithReason := ev.Exit != 0 && ev.Detail != ""
 	if res.Confined && failedWithReason {
@@ -199,6 +211,9 @@ type output struct {
 	dropped int
 	// said has what the lines mean: a reason for a failure, a remark, or a crash.
 	said explanation
+	// cause is valid with toldCause. Only our own agents tell it.
+	cause     fence.Cause
+	toldCause bool
 }
 
 func (o *output) Write(p []byte) (int, error) {
@@ -220,6 +235,10 @@ func (o *output) Write(p []byte) (int, error) {
 // flush ends the present line. It removes the secrets, adds the line to said, and logs it unless there were too many.
 func (o *output) flush() {
 	text := string(o.line)
+	if cause, told := agentproto.ParseCause(text); told {
+		o.cause, o.toldCause, o.line = cause, true, o.line[:0]
+		return
+	}
 	var redactor config.Redactor
 	longest := 0
 	for _, h := range o.hide {

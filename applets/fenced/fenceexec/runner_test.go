@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/fenced/method"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/testskip"
@@ -36,6 +37,9 @@ func TestRunner(t *testing.T) {
 		{name: "failure with a reason", script: `echo begin; echo "no such guest" >&2; exit 3`, mode: 0o755,
 			want: method.Ended{Exit: 3}, detail: "exit status 3: no such guest",
 			shown: []string{"agent: begin", "agent: no such guest"}},
+		{name: "a third-party agent is not asked for a code, and its words count", mode: 0o755,
+			script: `test "$HAOBOX_FENCE_CAUSE" || echo "Identity file /k does not exist"; exit 1`,
+			want:   method.Ended{Exit: 1, Cause: fence.CauseNoSuchFile}},
 		{name: "a password that is printed", script: `echo "login with SECRET failed"; exit 1`, mode: 0o755,
 			want: method.Ended{Exit: 1}, detail: "exit status 1: login with *** failed",
 			shown: []string{"agent: login with *** failed"}},
@@ -75,7 +79,7 @@ func TestRunner(t *testing.T) {
 			got := r.Run(t.Context(),
 				method.Start{ID: 7, Agent: file, Stdin: []byte(tc.stdin), Hide: []string{"SECRET"}, Limit: limit})
 			if got.ID != 7 || got.Exit != tc.want.Exit || got.Failure != tc.want.Failure ||
-				!strings.Contains(got.Detail, tc.detail) {
+				got.Cause != tc.want.Cause || !strings.Contains(got.Detail, tc.detail) {
 				t.Errorf("got %+v, want %+v and detail %q", got, tc.want, tc.detail)
 			}
 			all := strings.Join(shown, "\n")

@@ -16,7 +16,6 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
@@ -35,7 +34,7 @@ func (r Runner) AskStatus(ctx context.Context, s method.Start) method.Ended {
 	why := " does not declare a status action in its metadata, so it is not run"
 	switch {
 	case err != nil:
-		return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: err.Error()}
+		return notRun(s, err)
 	case slices.Contains(declared, "status"):
 		return r.Run(ctx, s)
 	case slices.Contains(declared, "monitor"):
@@ -86,11 +85,11 @@ func (p *Passwords) runThirdParty(ctx context.Context, r Runner, s method.Start)
 	if p.Routine {
 		turn, err := p.awaitTurn(ctx, api.LoginRequest{Password: end.Password, Urge: api.UrgeGuess})
 		if err != nil {
-			return notRun(s, err.Error())
+			return notRun(s, err)
 		}
 		end.ID = turn.ID
 		if !turn.OK {
-			return notRun(s, fencing.WithheldDetail)
+			return notRun(s, errWithheld)
 		}
 	}
 	ev := r.start(ctx, s)

@@ -11,6 +11,7 @@ package fenceexec
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -19,6 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // Budget is the cluster's budget for wrong passwords.
@@ -58,25 +60,27 @@ func ByHand(fenced api.Client, drivers guestwatch.Set) *Urgent {
 // SendsPassword reports whether an agent logs in with a password.
 func SendsPassword(s method.Start) bool { return optionsOf(s).SendsPassword(s.Agent) }
 
+var errWithheld = errors.New(fencing.WithheldDetail)
+
 // login is the password of a run, as the budget knows it.
 type login struct {
 	api.LoginRequest
 	// withheld says why the password is not sent.
-	withheld string
+	withheld error
 }
 
 // identify returns the login of a run. Its Password is "" if the agent will fail before it sends one.
 func (u *Urgent) identify(ctx context.Context, r Runner, s method.Start) login {
-	l := login{LoginRequest: api.LoginRequest{Password: PasswordID(s), Urge: s.Urge}, withheld: fencing.WithheldDetail}
+	l := login{LoginRequest: api.LoginRequest{Password: PasswordID(s), Urge: s.Urge}, withheld: errWithheld}
 	if thirdPartyFences(s) {
 		l.Servers = api.GuessedServers
-		l.withheld += `; "haobox fence check" tries it again at once`
+		l.withheld = fmt.Errorf(`%w; "haobox fence check" tries it again at once`, errWithheld)
 	}
 	account := u.Drivers.Account(ctx, r.Env, s.Agent, s.Stdin)
 	if account == nil { // No hypervisor driver knows an account for this run.
 		return l
 	}
-	l.Password, l.withheld = account.PasswordID, account.Withheld.Error()
+	l.Password, l.withheld = account.PasswordID, account.Withheld
 	l.Servers = account.Servers()
 	return l
 }
@@ -101,7 +105,7 @@ func (u *Urgent) run(ctx context.Context, r Runner, s method.Start) method.Ended
 		var err error
 		turn, err = u.Budget.BeginLogin(ctx, l.LoginRequest)
 		if err != nil {
-			return notRun(s, "wait for other logins to finish: "+err.Error())
+			return notRun(s, fmt.Errorf("wait for other logins to finish: %w", err))
 		}
 	}
 	if !turn.OK {
@@ -138,6 +142,6 @@ func (r Runner) withSingleLogin(s method.Start) method.Start {
 }
 
 // notRun is the end of an agent that was not started.
-func notRun(s method.Start, why string) method.Ended {
-	return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: why}
+func notRun(s method.Start, why error) method.Ended {
+	return method.Ended{ID: s.ID, Exit: -1, Failure: method.CannotExec, Detail: why.Error(), Cause: fence.CauseOf(why)}
 }

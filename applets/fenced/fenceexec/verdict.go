@@ -44,10 +44,10 @@ func (r Runner) verdictOf(ctx context.Context, s method.Start, ev method.Ended) 
 		return api.VerdictUnknown
 	case s.Answered(ev):
 		return api.VerdictAccepted
-	case fence.PasswordRefused(ev.Detail):
+	case ev.Cause.Has(fence.PasswordRefused):
 		return api.VerdictRefused
 	// PasswordID is "" for our own agents, and for an agent that sends no password.
-	case PasswordID(s) == "", fence.Unreachable(ev.Detail), isUrgent && !fence.MayBeLogin(ev.Detail):
+	case PasswordID(s) == "", ev.Cause.Has(fence.CauseUnreachable), isUrgent && !ev.Cause.Has(fence.CauseMayBeLogin):
 		return api.VerdictUnknown
 	}
 	address, sure := r.addressOf(ctx, s)

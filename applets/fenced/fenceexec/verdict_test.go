@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 const printLimits = `cat <<END
@@ -61,7 +62,7 @@ func TestVerdict(t *testing.T) {
 		{"fence_ibmz", "port=1", "HMC h: the logon was refused for user u", api.VerdictRefused},
 	} {
 		s := method.Start{Agent: tc.agent, Stdin: []byte(strings.ReplaceAll(tc.options+",passwd=x,", ",", "\n"))}
-		if got := a.verdictOf(t.Context(), s, method.Ended{Exit: 1, Detail: tc.detail}); got != tc.want {
+		if got := a.verdictOf(t.Context(), s, method.Ended{Exit: 1, Cause: fence.Guess(tc.detail)}); got != tc.want {
 			t.Errorf("%+v: got %d", tc, got)
 		}
 	}
@@ -79,7 +80,7 @@ func TestVerdict_Fencing(t *testing.T) {
 		"Failed: Unable to obtain correct plug status": api.VerdictUnknown,
 		"": api.VerdictUnknown,
 	} {
-		if got := a.verdictOf(t.Context(), s, method.Ended{Exit: 1, Detail: detail}); got != want {
+		if got := a.verdictOf(t.Context(), s, method.Ended{Exit: 1, Cause: fence.Guess(detail)}); got != want {
 			t.Errorf("%q: got %d, want %d", detail, got, want)
 		}
 	}

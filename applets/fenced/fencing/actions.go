@@ -7,6 +7,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // Action is something that the core wants the daemon to do. The core is the logic of fenced, which does no I/O. The
@@ -96,6 +97,7 @@ type DeviceResult struct {
 	Start, End time.Time
 	// Detail says in one line what went wrong, or is "". It holds no secret.
 	Detail string
+	Cause  fence.Cause
 }
 
 // Line is the log line of a device: "CNODE1 dev 0.0 agent fence_zvmip result:

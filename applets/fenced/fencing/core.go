@@ -210,7 +210,7 @@ func (c *Core) handleEvent(ev Event) {
 	case ProveAgain:
 		c.prover.proveAll()
 	case Proved:
-		c.prover.sendProof(ev.Proof)
+		c.prover.sendProof(ev.Proof, ev.Cause)
 	case Proofs:
 		c.prover.loadProofs(ev)
 	case Identities:

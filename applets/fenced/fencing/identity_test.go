@@ -87,11 +87,11 @@ func TestIdentity_WrongTargets(t *testing.T) {
 		"too many":       {func(r *rig) { r.prove(2, calledOff(many...)) }, many},
 		"a true answer":  {func(r *rig) { r.prove(2, calledOn) }, nil},
 		"another node's": {func(r *rig) { r.prove(3, calledOff("b")) }, targets{"a"}},
-		"its own check":  {func(r *rig) { r.tell(2, Proved{wrong}) }, targets{"a"}},
+		"its own check":  {func(r *rig) { r.tell(2, Proved{Proof: wrong}) }, targets{"a"}},
 		"a saved proof":  {func(r *rig) { r.tell(1, Proofs{wrong}) }, targets{"a"}},
 		"before it joins": {func(r *rig) {
 			r.tell(2, Leave{})
-			r.tell(1, Proved{wrong})
+			r.tell(1, Proved{Proof: wrong})
 			r.tell(2, Join{})
 		}, targets{"a"}},
 		"a newer list on its disk": {func(r *rig) {

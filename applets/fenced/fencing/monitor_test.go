@@ -10,7 +10,6 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
-	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // These tests are about routine proofs, by which the daemons monitor the fence devices. A fault must show soon, but
@@ -25,12 +24,14 @@ func withDevices(names ...string) func(*Config) {
 	}
 }
 
+const wrongPort = "the port is wrong"
+
 func routine(p *api.Proof) { p.Routine = true }
 
-// failingForGood is a failure that only an administrator can end.
+// failingForGood is a failure that only an administrator can end. rig.prove gives it its cause.
 func failingForGood(p *api.Proof) {
 	failing(p)
-	p.Answers[0].Detail = string(fence.CauseNoGuest)
+	p.Answers[0].Detail = wrongPort
 }
 
 // withBackup adds a second method, whose device has an outcome.
@@ -67,7 +68,7 @@ func (r *rig) proveWhenDue(d time.Duration) map[cluster.NodeID]int {
 			p := workingProof(id)
 			routine(&p)
 			r.tell(c.self.Node, ProofStarted{id})
-			r.tell(c.self.Node, Proved{p})
+			r.tell(c.self.Node, Proved{Proof: p})
 			counts[id]++
 		}
 	}
@@ -183,7 +184,7 @@ func TestMonitor_WhatIsSent(t *testing.T) {
 			second: edits{failing, withBackup(api.OutcomeFailed)}, sent: true,
 		},
 		"a failure where only another node's path has worked": {
-			between: func(r *rig) { r.tell(3, Proved{workingProof(2)}) }, second: edits{failing}, sent: true,
+			between: func(r *rig) { r.tell(3, Proved{Proof: workingProof(2)}) }, second: edits{failing}, sent: true,
 		},
 		"a failure for a new machine": {
 			between: func(r *rig) { r.wait(time.Second); r.identify(2, "B") }, second: edits{failing}, sent: true,
@@ -320,7 +321,7 @@ func TestMonitor_WhatIsSaved(t *testing.T) {
 		r.wait(tc.after)
 		p := workingProof(2)
 		tc.change(&p)
-		r.tell(tc.by, Proved{p})
+		r.tell(tc.by, Proved{Proof: p})
 		if got := slices.Contains(r.did, "2: proofs"); got != tc.saved {
 			t.Errorf("%s: it is saved: %v", name, got)
 		}

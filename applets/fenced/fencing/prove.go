@@ -62,7 +62,11 @@ const WithheldDetail = "not asked again after a failure, because wrong passwords
 type Proofs []api.Proof
 
 // Proved is the event of a proof that this node has made. The core fills in By, Time and Since.
-type Proved struct{ Proof api.Proof }
+type Proved struct {
+	Proof api.Proof
+	// Cause is that of the first failure in a routine proof.
+	Cause fence.Cause
+}
 
 func (Proved) event()  {}
 func (Proofs) event()  {}
@@ -332,7 +336,7 @@ func (lk *link) CheckProof() error {
 
 // sendProof sends a proof that this node has made to the group. It leaves out a routine proof that says nothing new,
 // and a first failure that may pass by itself.
-func (pv *prover) sendProof(p api.Proof) {
+func (pv *prover) sendProof(p api.Proof, cause fence.Cause) {
 	if pv.CheckProof() != nil || len(p.Answers) == 0 {
 		return
 	}
@@ -353,7 +357,7 @@ func (pv *prover) sendProof(p api.Proof) {
 		pv.attempts[p.Node] = t
 	}
 	if sameConfig && p.Routine {
-		held := pv.holdFailure(&p, *old)
+		held := pv.holdFailure(&p, *old, cause)
 		if held || pv.isOldNews(p, *old) {
 			pv.endAttempt(p)
 			return
@@ -365,14 +369,14 @@ func (pv *prover) sendProof(p api.Proof) {
 
 // holdFailure reports whether a failure is kept from the group for now, because the device has worked before and may
 // be back in a moment. It adds to p what the attempts that were held back have found.
-func (pv *prover) holdFailure(p *api.Proof, old api.Proof) bool {
+func (pv *prover) holdFailure(p *api.Proof, old api.Proof, cause fence.Cause) bool {
 	first, doubted := pv.doubts[p.Node]
 	delete(pv.doubts, p.Node)
 	failure := p.Failure()
 	if failure == nil || !pv.workedBefore(*p, old) {
 		return false
 	}
-	if p.CalledOff != nil || fence.Lasting(failure.Detail) {
+	if p.CalledOff != nil || cause.Has(fence.Lasting) {
 		return false // Such a failure does not pass by itself.
 	}
 	if doubted {

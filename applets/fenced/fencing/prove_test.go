@@ -65,7 +65,7 @@ func TestProve_NextIsDue(t *testing.T) {
 			r.merge(away)
 		}, reproveFirst},
 		"after another node's check": {func(r *rig) {
-			r.tell(2, Proved{api.Proof{Node: 2, Answers: []api.DeviceAnswer{{Outcome: api.OutcomeFailed}}}})
+			r.tell(2, Proved{Proof: api.Proof{Node: 2, Answers: []api.DeviceAnswer{{Outcome: api.OutcomeFailed}}}})
 		}, 0},
 		"on another machine":         {func(r *rig) { r.identify(2, "B") }, 0},
 		"after its own identity":     {func(r *rig) { r.identify(1, "B") }, proveEvery},
@@ -90,7 +90,7 @@ func TestProve_InFlight(t *testing.T) {
 	r := newRig(t, 2)
 	r.still = true
 	r.tell(1, Weight{Weight: 1})
-	r.tell(2, Proved{api.Proof{Node: 9, Answers: make([]api.DeviceAnswer, 1)}})
+	r.tell(2, Proved{Proof: api.Proof{Node: 9, Answers: make([]api.DeviceAnswer, 1)}})
 	r.tell(1, Proofs{{Node: 1, By: 2, Time: r.now}})
 	r.prove(2)
 	r.wantQueue(4)
@@ -151,7 +151,8 @@ func TestProve_Status(t *testing.T) {
 func TestProve_NodeIsAlone(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2)
-	r.tell(2, Proved{api.Proof{Node: 1, Routine: true, Answers: []api.DeviceAnswer{{Outcome: api.OutcomeWorks}}}})
+	works := []api.DeviceAnswer{{Outcome: api.OutcomeWorks}}
+	r.tell(2, Proved{Proof: api.Proof{Node: 1, Routine: true, Answers: works}})
 	provenAfter := func(d time.Duration) bool { return r.core(1).ProofStatuses(r.now.Add(d))[0].Proven() }
 	if provenAfter(time.Hour) {
 		t.Error("a proof that node 2 should have renewed still counts")
@@ -285,10 +286,10 @@ func TestProve_WhatIsShared(t *testing.T) {
 
 	r.still = true
 	r.tell(1, Proofs{newest, {Node: 9, Time: r.now}, {Node: 1, Time: r.now, Answers: answers}})
-	r.tell(1, Proved{api.Proof{Node: 2}})
+	r.tell(1, Proved{Proof: api.Proof{Node: 2}})
 	r.wantQueue(0)
 	r.core(1).group.stale = true
-	r.tell(1, Proved{newest})
+	r.tell(1, Proved{Proof: newest})
 	r.wantSent(0, kindProof)
 }
 
@@ -296,7 +297,7 @@ func TestProve_WhatIsShared(t *testing.T) {
 func TestProve_TooManyAnswers(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, 2)
-	r.tell(1, Proved{api.Proof{Node: 2, Answers: make([]api.DeviceAnswer, maxAnswers+1)}})
+	r.tell(1, Proved{Proof: api.Proof{Node: 2, Answers: make([]api.DeviceAnswer, maxAnswers+1)}})
 	if p := r.core(2).ProofStatuses(r.now)[1].Proof; p == nil || len(p.Answers) != maxAnswers {
 		t.Errorf("node 2 has the proof %+v", p)
 	}

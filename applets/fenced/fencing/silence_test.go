@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // withPowerStatus gives all nodes a device that can tell whether they have power.
@@ -29,7 +30,11 @@ func (r *rig) prove(id cluster.NodeID, change ...func(*api.Proof)) {
 	for _, f := range change {
 		f(&p)
 	}
-	r.tell(1, Proved{p})
+	proved := Proved{Proof: p}
+	if failure := p.Failure(); failure != nil && failure.Detail == wrongPort {
+		proved.Cause = fence.CauseNoGuest
+	}
+	r.tell(1, proved)
 	r.did = nil
 }
 

@@ -38,7 +38,7 @@ func methods(t *testing.T, texts ...string) *config.Config {
 // TestAttempt: what a fence daemon asks for, which agents run, and whether it hears that the node is off.
 func TestAttempt(t *testing.T) {
 	t.Parallel()
-	deferred := Ended{Detail: string(fence.CauseOnDeferred)}
+	deferred := Ended{Cause: fence.CauseOnDeferred}
 	var (
 		fence, early, on = fencing.Fence{}, fencing.Fence{Early: true}, fencing.Fence{Early: true, SwitchOn: true}
 		look, earlyLook  = fencing.Fence{StatusOnly: true}, fencing.Fence{Early: true, StatusOnly: true}

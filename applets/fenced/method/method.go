@@ -225,6 +225,7 @@ type Ended struct {
 	Failure Failure
 	// Detail is a line on what went wrong, without secrets; "" is fine.
 	Detail string
+	Cause  fence.Cause
 }
 
 // deviceArgs is an attempt's text for one device as -vv shows it: with newlines as
@@ -663,7 +664,11 @@ func (r *Run) Step(now time.Time, ev Ended) []Action {
 			code = api.CodeStatusError
 		}
 	}
-	return r.recordResult(now, st, code, detail)
+	cause := ev.Cause
+	if code == api.CodeStatusOff && r.opt.Running && misspeltGuest(r.conf, st.dev) != "" {
+		cause |= fence.CauseNoGuest
+	}
+	return r.recordResult(now, st, code, detail, cause)
 }
 
 func describe(ev Ended) string {
@@ -681,9 +686,10 @@ func describe(ev Ended) string {
 }
 
 // recordResult takes the code of a step and goes on.
-func (r *Run) recordResult(now time.Time, st step, code api.FenceCode, detail string) []Action {
+func (r *Run) recordResult(now time.Time, st step, code api.FenceCode, detail string, cause fence.Cause) []Action {
 	e := fencing.DeviceResult{
-		Method: st.method, Device: st.device, Code: code, Start: r.stepStartedAt, End: now, Detail: detail,
+		Method: st.method, Device: st.device, Code: code, Start: r.stepStartedAt, End: now,
+		Detail: detail, Cause: cause,
 	}
 	if fd := r.conf.FenceDevice(st.dev.Name); fd != nil {
 		e.Agent = fd.Agent
@@ -702,7 +708,7 @@ func (r *Run) recordResult(now time.Time, st step, code api.FenceCode, detail st
 			return r.proceed(now)
 		}
 		r.addEntry(e)
-		if r.defersOn(st) && fence.CauseOnDeferred.In(detail) {
+		if r.defersOn(st) && cause.Has(fence.CauseOnDeferred) {
 			// The agent has only switched the node off, so the run gets a step that switches it on.
 			st.action, st.expect = "on", maySucceed
 			r.methods[r.current] = append(steps, st)

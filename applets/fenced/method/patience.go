@@ -30,18 +30,18 @@ type Patience map[string]int
 // not at all in a probe.
 func (p Patience) learn(s Start, ev Ended, took time.Duration) {
 	doubled := 2 * max(s.LimitFactor, 1)
-	// Either the agent was killed at its limit, or its message says that one of its own limits has run out.
-	missedLimit := ev.Failure == TimedOut || fence.TooSlow(ev.Detail)
+	// Either the agent was killed at its limit, or it says that one of its own limits has run out.
+	missedLimit := ev.Failure == TimedOut || ev.Cause.Has(fence.CauseTooSlow)
 	switch worked := s.Answered(ev); {
 	case ev.Failure != ExitedItself && ev.Failure != TimedOut:
 		return // The device was not asked, or had no chance to answer.
-	case fence.CauseOneAddress.In(ev.Detail):
+	case ev.Cause.Has(fence.CauseOneAddress):
 		return // The other addresses answer in time. Longer limits would only make a fencing wait for this one.
 	case worked && took >= slowRun:
 		return // It may have needed the longer limits.
 	case !worked && missedLimit:
 		p[s.Device] = min(doubled, maxFactor)
-	case took < slowRun, fence.CauseConnectionRefused.In(ev.Detail):
+	case took < slowRun, ev.Cause.Has(fence.CauseConnectionRefused):
 		delete(p, s.Device)
 	case s.Probe:
 		return // Fencing is about to begin, and its first attempt would wait twice as long for a device that is gone.

@@ -4,27 +4,30 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 func TestPatience(t *testing.T) {
 	t.Parallel()
-	failed := func(detail string) Ended { return Ended{Exit: 1, Detail: detail} }
+	failed := func(cause fence.Cause) Ended { return Ended{Exit: 1, Cause: cause} }
 	for name, tc := range map[string]struct {
 		ended Ended
 		took  time.Duration
 		// The factors after each of four runs that begin without one, and after a run with the factor 4.
 		want []int
 	}{
-		"no answer":         {failed("Connection timed out: z: no answer"), time.Minute, []int{2, 4, 8, 8, 8}},
-		"a slow script":     {failed("password_script gave no answer in 10 s"), time.Minute, []int{2, 4, 8, 8, 8}},
+		"no answer":         {failed(fence.CauseTooSlow), time.Minute, []int{2, 4, 8, 8, 8}},
 		"the agent's limit": {Ended{Failure: TimedOut}, time.Minute, []int{2, 4, 8, 8, 8}},
-		"no connection":     {failed("Unable to connect/login"), time.Minute, []int{2, 2, 2, 2, 2}},
-		"a closed port":     {failed("connect: connection refused"), time.Minute, []int{0, 0, 0, 0, 0}},
-		"a wrong password":  {failed("BAD_USER_PW"), time.Second, []int{0, 0, 0, 0, 0}},
-		"one address":       {failed("one of its addresses fails: no answer in"), time.Minute, []int{0, 0, 0, 0, 4}},
-		"a slow success":    {Ended{}, time.Minute, []int{0, 0, 0, 0, 4}},
-		"a quick success":   {Ended{}, time.Second, []int{0, 0, 0, 0, 0}},
-		"it was not run":    {Ended{Failure: CannotExec}, 0, []int{0, 0, 0, 0, 4}},
+		"no connection":     {failed(0), time.Minute, []int{2, 2, 2, 2, 2}},
+		"a closed port":     {failed(fence.CauseConnectionRefused), time.Minute, []int{0, 0, 0, 0, 0}},
+		"a wrong password":  {failed(fence.CauseBadPassword), time.Second, []int{0, 0, 0, 0, 0}},
+		"one address": {
+			failed(fence.CauseOneAddress | fence.CauseTooSlow), time.Minute, []int{0, 0, 0, 0, 4},
+		},
+		"a slow success":  {Ended{}, time.Minute, []int{0, 0, 0, 0, 4}},
+		"a quick success": {Ended{}, time.Second, []int{0, 0, 0, 0, 0}},
+		"it was not run":  {Ended{Failure: CannotExec}, 0, []int{0, 0, 0, 0, 4}},
 	} {
 		p, got := Patience{}, []int(nil)
 		for i := range 5 {
@@ -49,7 +52,7 @@ func TestPatience_Probe(t *testing.T) {
 		"Connection timed out: z: no answer": 2,
 	} {
 		p := Patience{}
-		p.learn(Start{Device: "z", Probe: true}, Ended{Exit: 1, Detail: detail}, time.Minute)
+		p.learn(Start{Device: "z", Probe: true}, Ended{Exit: 1, Cause: fence.Guess(detail)}, time.Minute)
 		if p["z"] != want {
 			t.Errorf("%s: the factor is %d, want %d", detail, p["z"], want)
 		}

@@ -2,7 +2,6 @@ package method
 
 import (
 	"cmp"
-	"fmt"
 	"regexp"
 
 	"github.com/haobox/haobox/applets/fenced/fencing"
@@ -16,13 +15,20 @@ import (
 // An "entry" is the result of one device. It identifies the method and the device by their indexes in the node's
 // configuration. A run with ModeStatus only asks the devices for the power status, and one with ModeFence fences.
 
-// wrongMachine describes a device that reports a running node as off. z/VM also says "off" of a guest that does not
-// exist, so there the likely cause is a misspelt name.
+// misspeltGuest returns the name that is likely wrong if a device reports a running node as off, or "". z/VM also says
+// "off" of a guest that does not exist.
+func misspeltGuest(conf *config.Config, d config.Device) string {
+	if !conf.FenceAgent(d).UnknownIsOff {
+		return ""
+	}
+	return GuestOf(conf, d).Plug
+}
+
+// wrongMachine describes a device that reports a running node as off.
 func wrongMachine(conf *config.Config, d config.Device) string {
 	const off = "the device reports the node as off, but it is running: "
-	if plug := GuestOf(conf, d).Plug; plug != "" && conf.FenceAgent(d).UnknownIsOff {
-		return fmt.Sprintf("%sz/VM %s %s that is logged on; correct the port of the device",
-			off, fence.CauseNoGuest, plug)
+	if plug := misspeltGuest(conf, d); plug != "" {
+		return off + "z/VM has no guest " + plug + " that is logged on; correct the port of the device"
 	}
 	return off + "its port names another machine, or the node is not unfenced"
 }
@@ -56,7 +62,7 @@ func ProofOfFencing(conf *config.Config, n *config.Node, r fencing.Result) api.P
 		switch {
 		case e.Code == api.CodeSuccess, ofSuccessfulMethod:
 			a.Outcome = api.OutcomeWorks
-		case fence.CausePrivileges.In(e.Detail):
+		case e.Cause.Has(fence.CausePrivileges):
 			a.Outcome = api.OutcomeDenied
 		}
 	})

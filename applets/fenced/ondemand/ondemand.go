@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/internal/api"
+	"github.com/haobox/haobox/internal/cluster/fence"
 )
 
 // CallLimit bounds each question to fenced or to the cluster engine. Our choice.
@@ -45,6 +46,14 @@ func (r MethodResult) Reason() string {
 		}
 	}
 	return ""
+}
+
+// Cause returns why the devices have failed.
+func (r MethodResult) Cause() (c fence.Cause) {
+	for _, fault := range r.Faults {
+		c |= fault.Cause
+	}
+	return c
 }
 
 // SaidOff reports whether a device has called the node off, although the node is running.

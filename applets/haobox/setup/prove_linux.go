@@ -169,7 +169,7 @@ func check(ctx context.Context, env platform.Env, conf *config.Config, o ondeman
 func explain(conf *config.Config, r ondemand.MethodResult) error {
 	guest := GuestOf(conf, conf.Node(r.Node))
 	off := r.SaidOff()
-	wrongGuest := off || fence.CauseNoGuest.In(r.Reason())
+	wrongGuest := off || r.Cause().Has(fence.CauseNoGuest)
 	switch {
 	case wrongGuest && guest != "":
 		return fmt.Errorf("guest %s is off or does not exist, so it is not %s: specify the right one with --guest",
@@ -177,7 +177,7 @@ func explain(conf *config.Config, r ondemand.MethodResult) error {
 	case off:
 		return fmt.Errorf("the fence device says that its machine is off, so that is not %s: correct its options",
 			r.Node)
-	case fence.CauseSystemsUndeclared.In(r.Reason()) && len(conf.Nodes) == 1:
+	case r.Cause().Has(fence.CauseSystemsUndeclared) && len(conf.Nodes) == 1:
 		return fmt.Errorf("%s could not be fenced: %s; with --zvm, that option is --all-systems", r.Node, r.Reason())
 	}
 	return fmt.Errorf("%s could not be fenced: %s; correct that, and try again", r.Node,

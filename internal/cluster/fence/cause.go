@@ -3,8 +3,7 @@
 package fence
 
 import (
-	"slices"
-	"strings"
+	"errors"
 	"time"
 )
 
@@ -12,106 +11,71 @@ import (
 // the answer. It is the longest time that a guest of z/VM was seen to need for a logoff.
 const RequestLifetime = 40 * time.Second
 
-// Cause is a code for why a fence agent has failed.
+// Cause says why a fence agent has failed. It is a set, because a failure can have several causes: one address of a
+// device fails, because it refuses the password. It is 0 if none is known.
 //
-// The Fence Agent API gives an agent only an exit status and its output, and the nodes replicate that output as a
-// text. So a cause travels as a fixed token inside that text. The tokens are protocol: other releases write and read
-// them too. An agent builds its message from the constant, and may change all the words around it.
-type Cause string
+// A cause stays on the node that has run the agent, which makes all decisions about it.
+type Cause uint32
 
-// The causes that are SMAPI's names for its return codes.
+// The causes. An agent tells them as a number to a fenced that may be of another release, so new ones go to the end.
 const (
-	CauseBadPassword           Cause = "BAD_USER_PW"
-	CausePasswordExpired       Cause = "PW_EXPIRED"
-	CausePasswordCheckFailed   Cause = "PW_CHECK_FAIL"
-	CauseSecurityManagerDenies Cause = "NOT_AUTH_ESM"
-	CauseSecurityManagerFailed Cause = "ESM_FAIL"
-	CauseNotInAuthList         Cause = "NOT_AUTH_SERVER"
+	CauseBadPassword           Cause = 1 << iota // z/VM does not accept the user or the password.
+	CausePasswordExpired                         // z/VM says that the password has expired.
+	CauseLogonRefused                            // The HMC does not accept the user or the password.
+	CauseMayBeLogin                              // A third-party agent has failed at its login, or before it.
+	CauseSecurityManagerDenies                   // RACF, or another security manager, does not allow the call.
+	CauseSecurityManagerFailed                   // It does not work, or cannot check passwords now.
+	CauseNotInAuthList                           // z/VM's AUTHLIST does not allow the call.
+	CausePrivileges                              // The user may not do this, at any kind of device.
+	CauseNoGuest                                 // z/VM does not know the guest.
+	CauseSystemsUndeclared                       // Nothing says that the device names all systems that run the guest.
+	CauseUntrusted                               // No authority and no fingerprint vouches for the certificate.
+	CauseExpired                                 // The certificate has expired, or a clock is wrong.
+	CauseCertificate                             // Something else is wrong with a certificate.
+	CauseNoTLS                                   // The server may not speak TLS.
+	CauseConnectionRefused                       // Nothing listens at the device's address.
+	CauseUnreachable                             // A third-party agent, or a record, says that no answer has come.
+	CauseTimeout                                 // SMAPI has not answered in time.
+	CauseTooSlow                                 // The device, the name service or a script has missed a limit.
+	CauseOneAddress                              // The node is running, but one of the device's addresses fails.
+	CauseNoSuchFile                              // The agent, or a file that it needs, is missing.
+	CauseOnDeferred                              // A reboot has succeeded, and leaves the action "on" to fenced.
 )
 
-// The causes that our own agents report.
 const (
-	// CauseNoGuest means that the hypervisor does not know the guest.
-	CauseNoGuest Cause = "has no guest"
-	// CauseSystemsUndeclared means that the device does not say that it names all systems which can run the guest.
-	CauseSystemsUndeclared Cause = "all_systems=1"
-	// CauseLogonRefused means that the HMC does not accept the user or the password.
-	CauseLogonRefused Cause = "the logon was refused"
-	// CauseUntrusted means that neither an authority nor a fingerprint vouches for the certificate of z/VM or the HMC.
-	CauseUntrusted Cause = "is signed by an unknown authority"
-	// CauseExpired means that the certificate of z/VM or the HMC has expired, or that a clock is wrong.
-	CauseExpired Cause = "certificate is not valid at this time"
-	// CauseNoTLS means that z/VM's SMAPI server may not speak TLS.
-	CauseNoTLS Cause = "disable_ssl=1"
-	// CauseOnDeferred is in the last remark of a reboot that has succeeded. It asks fenced to run the action "on".
-	CauseOnDeferred Cause = "the node will be switched on later"
-	// CauseOneAddress means that a test has found the node running, but one of the device's addresses does not work.
-	CauseOneAddress Cause = "one of its addresses fails"
-	// CauseTimeout means that SMAPI has not answered in time.
-	CauseTimeout Cause = "time limit passed"
+	// PasswordRefused are the causes for which a device counts a wrong password.
+	PasswordRefused = CauseBadPassword | CausePasswordExpired | CauseLogonRefused
+	// Lasting are those that only an administrator can end.
+	Lasting = PasswordRefused | CauseSecurityManagerDenies | CauseNotInAuthList | CausePrivileges | CauseNoGuest |
+		CauseSystemsUndeclared | CauseUntrusted | CauseExpired | CauseNoSuchFile
 )
 
-// The causes that are worded by others: by the library of fence-agents, by the kernel, and by Go's library.
-const (
-	CausePrivileges        Cause = "The user does not have the correct privileges to do the requested action."
-	CauseConnectionRefused Cause = "connection refused"
-	CauseCertificate       Cause = "certificate"
-	CauseNoSuchFile        Cause = "does not exist"
-)
+// Has reports whether c has any of the causes in some.
+func (c Cause) Has(some Cause) bool { return c&some != 0 }
 
-// In reports whether the message of an agent has this cause. A message can have several.
-func (c Cause) In(message string) bool { return strings.Contains(message, string(c)) }
+// Mark returns err with a cause. Its text stays the same.
+func Mark(c Cause, err error) error { return &marked{err, c} }
 
-// PasswordRefused reports whether the message of an agent says that z/VM or the HMC has refused its login.
-func PasswordRefused(message string) bool {
-	byZVM := CauseBadPassword.In(message) || CausePasswordExpired.In(message)
-	return byZVM || CauseLogonRefused.In(message)
+type marked struct {
+	error
+	cause Cause
 }
 
-// loginCauses are the words, in lower case, with which the library of fence-agents, ssh and HTTP say that a login has
-// failed. The first also stands for a device that was not reached.
-var loginCauses = []Cause{"unable to connect/login", "password", "authenticat", "unauthorized", "login fail"}
+func (m *marked) Unwrap() error     { return m.error }
+func (m *marked) FenceCause() Cause { return m.cause }
 
-// MayBeLogin reports whether the message of a third-party agent is about its login.
-func MayBeLogin(message string) bool {
-	message = strings.ToLower(message)
-	return slices.ContainsFunc(loginCauses, func(c Cause) bool { return c.In(message) })
-}
-
-// lastingCauses are those that a retry does not cure.
-var lastingCauses = []Cause{
-	CauseSecurityManagerDenies, CauseNotInAuthList, CauseNoGuest, CauseSystemsUndeclared, CauseUntrusted, CauseExpired,
-	CausePrivileges, CauseNoSuchFile,
-}
-
-// Lasting reports whether the message of an agent names a fault that only an administrator can end.
-func Lasting(message string) bool {
-	isIn := func(c Cause) bool { return c.In(message) }
-	return PasswordRefused(message) || slices.ContainsFunc(lastingCauses, isIn)
-}
-
-// slowCauses are the words, in lower case, with which agents say that a device was reached and has missed a limit.
-// The first two are those of the library of fence-agents, which our agents use too.
-var slowCauses = []Cause{
-	"connection timed out", "timed out waiting", "did not finish in time", "did not answer in time", "no answer in",
-}
-
-// TooSlow reports whether the message of an agent says that the device, the name service or the password script has
-// missed a limit.
-func TooSlow(message string) bool {
-	message = strings.ToLower(message)
-	return slices.ContainsFunc(slowCauses, func(c Cause) bool { return c.In(message) })
-}
-
-// unreachableCauses are the words, in lower case, with which the C library, ssh and curl say that a device was not
-// reached.
-var unreachableCauses = []Cause{
-	CauseConnectionRefused, "no route to host", "network is unreachable", "name or service not known",
-	"failure in name resolution", "could not resolve", "timed out",
-}
-
-// Unreachable reports whether the message of an agent says that the device has not answered.
-func Unreachable(message string) bool {
-	message = strings.ToLower(message)
-	return slices.ContainsFunc(unreachableCauses, func(c Cause) bool { return c.In(message) })
+// CauseOf returns the causes of err and of all errors that it wraps. An error has one by its method FenceCause.
+func CauseOf(err error) (c Cause) {
+	if e, ok := err.(interface{ FenceCause() Cause }); ok {
+		c = e.FenceCause()
+	}
+	if e, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, part := range e.Unwrap() {
+			c |= CauseOf(part)
+		}
+	}
+	if inner := errors.Unwrap(err); inner != nil {
+		c |= CauseOf(inner)
+	}
+	return c
 }

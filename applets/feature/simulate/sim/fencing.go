@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -785,11 +786,11 @@ func (h *host) agent(by *fencedProcess, a method.Start, over func(method.Ended))
 			e := method.Ended{}
 			switch {
 			case o.Err != nil:
-				e.Exit, e.Detail = 1, o.Err.Error()
+				e.Exit, e.Detail, e.Cause = 1, o.Err.Error(), o.Err.FenceCause()
 			case in.Action == agentproto.Status && !o.On:
 				e.Exit = exitOff
 			case o.Deferred:
-				e.Detail = agentproto.ErrOnDeferred.Error()
+				e.Detail, e.Cause = agentproto.ErrOnDeferred.Error(), fence.CauseOnDeferred
 			}
 			over(e)
 		})

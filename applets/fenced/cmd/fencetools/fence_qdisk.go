@@ -91,7 +91,7 @@ func qdiskAction(ctx context.Context, env platform.Env, action string, v *agentp
 		attempt, err = action, errors.New("this agent has no list of nodes; see cman_tool nodes")
 	}
 	if err != nil {
-		log.Fail(fmt.Sprintf("Failed: %s: %v", attempt, err), "")
+		log.Fail(0, fmt.Sprintf("Failed: %s: %v", attempt, err), "")
 		return agentproto.ExitFailed
 	}
 	if action == agentproto.Monitor {

@@ -85,7 +85,7 @@ func sbdAction(ctx context.Context, env platform.Env, action string, v *agentpro
 		err = sendPill(ctx, client, devices, slot, action, v)
 	}
 	if err != nil {
-		log.Fail(fmt.Sprintf("Failed: %s: %v", action, err), "")
+		log.Fail(0, fmt.Sprintf("Failed: %s: %v", action, err), "")
 		return agentproto.ExitFailed
 	}
 	if action == agentproto.Monitor {

@@ -59,9 +59,9 @@ func tryFenceDevices(ctx context.Context, env platform.Env, c configapply.Candid
 			if slices.ContainsFunc(domain.Nodes, isMember) != member {
 				continue
 			}
-			fault := tryNode(ctx, checker, conf, &node)
+			fault, cause := tryNode(ctx, checker, conf, &node)
 			switch {
-			case fence.CauseOneAddress.In(fault): // A new password must not have to wait until all systems are up.
+			case cause.Has(fence.CauseOneAddress): // A new password must not have to wait until all systems are up.
 				warnings = append(warnings, fault)
 			case fault != "" && member:
 				return []string{fault}, warnings
@@ -101,19 +101,22 @@ func compareAbsent(
 }
 
 // tryNode returns why a method of a node would not fence it, or "". An agent that has no status is no fault.
-func tryNode(ctx context.Context, checker *ondemand.Checker, conf *config.Config, node *config.Node) (fault string) {
+func tryNode(
+	ctx context.Context, checker *ondemand.Checker, conf *config.Config, node *config.Node,
+) (fault string, cause fence.Cause) {
 	err := checker.CheckNode(ctx, node, func(r ondemand.MethodResult) {
 		if r.Refused && fault == "" {
 			failed := node.Methods[r.Method-1] // r.Method counts from 1.
 			why := conf.Redactor().Text(cmp.Or(r.Reason(), "its agent has failed"))
 			fault = fmt.Sprintf("%s cannot be fenced by the method %s with this change: %s; correct the device or "+
 				"its password", node.Name, failed.Name, why)
+			cause = r.Cause()
 		}
 	})
 	if err != nil && fault == "" {
-		return fmt.Sprintf("the fence devices of %s have not answered: %v", node.Name, err)
+		return fmt.Sprintf("the fence devices of %s have not answered: %v", node.Name, err), 0
 	}
-	return fault
+	return fault, cause
 }
 
 // changedMethods returns the new configuration with only those fence methods that have to be tried, and with the new

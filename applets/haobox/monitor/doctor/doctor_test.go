@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/configapply"
+	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/finding"
 )
@@ -113,10 +114,11 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		}
 	}
 	plant := func(p func(f *Facts)) func(*testing.T, *Facts) { return func(_ *testing.T, f *Facts) { p(f) } }
-	refused := func(why string) func(*testing.T, *Facts) {
+	refused := func(cause fence.Cause, why string) func(*testing.T, *Facts) {
 		return plant(func(f *Facts) {
 			for i, guest := range []string{"GUEST1", "GUEST2"} {
 				var fault ondemand.DeviceFault
+				fault.Cause = cause
 				fault.Detail = fmt.Sprintf("exit status 1: status of %s: %s %[1]s", guest, why)
 				f.Fencing[i].Failed, f.Fencing[i].Faults = true, []ondemand.DeviceFault{fault}
 			}
@@ -225,12 +227,13 @@ func TestJudge_PlantedFaults(t *testing.T) {
 		{"what a driver has found", plant(func(f *Facts) {
 			f.FromDrivers["machine"] = finding.List{{Level: finding.Warning, Text: "X", Remedy: "Y", Safe: true}}
 		}), `^warning machine X -> Y safe$`},
-		{"a wrong password", refused("SMAPI returned 120/0 (BAD_USER_PW)"),
+		{"a wrong password", refused(fence.CauseBadPassword, "SMAPI returned 120/0 (BAD_USER_PW)"),
 			`^problem fencing cnode1 and cnode2 cannot be fenced by method 1: ` +
 				`SMAPI returned 120/0 \(BAD_USER_PW\) GUEST1 -> correct the password`},
-		{"refused by RACF", refused("SMAPI returned 100/8 (NOT_AUTH_ESM)"),
+		{"refused by RACF", refused(fence.CauseSecurityManagerDenies, "SMAPI returned 100/8 (NOT_AUTH_ESM)"),
 			`^problem fencing .* -> have the administrator of RACF`},
-		{"not in the AUTHLIST", refused("SMAPI returned 100/16 (NOT_AUTH_SERVER)"),
+		{"an unknown authority", refused(fence.CauseUntrusted, "X"), `^problem fencing .* -> .*haobox fence trust`},
+		{"not in the AUTHLIST", refused(fence.CauseNotInAuthList, "SMAPI returned 100/16 (NOT_AUTH_SERVER)"),
 			`^problem fencing .* -> add the user of the fence device to VSMWORK1 AUTHLIST`},
 		{"a method that cannot be checked", plant(func(f *Facts) {
 			f.Fencing = []ondemand.MethodResult{{Node: "cnode1", Method: 1, Skipped: true}}

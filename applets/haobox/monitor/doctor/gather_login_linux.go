@@ -30,7 +30,7 @@ func logsInFirst(ask asker) asker {
 			store(&found)
 		}
 		l.refused = slices.ContainsFunc(found.Fencing, func(m ondemand.MethodResult) bool {
-			return fence.PasswordRefused(m.Reason())
+			return m.Cause().Has(fence.PasswordRefused)
 		})
 		// The check is skipped or stopped while fenced has to fence a node. Then ask fenced what it knows.
 		incomplete := found.Fencing == nil || found.FencingStopped != ""
@@ -47,7 +47,7 @@ func (l *firstLogin) knownAsRefused(ctx context.Context) bool {
 	proofs, _ := api.GetProofs.Call(context.WithoutCancel(ctx), l.fenced) // Without fenced, nothing is known.
 	return slices.ContainsFunc(proofs, func(s api.ProofStatus) bool {
 		return s.Proof != nil && slices.ContainsFunc(s.Proof.Answers, func(a api.DeviceAnswer) bool {
-			return fence.PasswordRefused(a.Detail)
+			return fence.Guess(a.Detail).Has(fence.PasswordRefused)
 		})
 	})
 }

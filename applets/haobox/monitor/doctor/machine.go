@@ -110,7 +110,6 @@ var remedies = []struct {
 		"have the administrator of RACF (or another security manager) permit the user of the fence device to call " +
 			"SMAPI for this guest"},
 	{fence.CauseSecurityManagerFailed, "look at the console of RACF (or another security manager) on z/VM"},
-	{fence.CausePasswordCheckFailed, "look at the console of RACF (or another security manager) on z/VM"},
 	{fence.CauseNotInAuthList,
 		"add the user of the fence device to VSMWORK1 AUTHLIST on z/VM: fence_zvmip(8), AUTHORISATION"},
 	{fence.CauseNoTLS, `give the fence device the TLS port of z/VM as ipport, or disable_ssl="1"`},
@@ -118,7 +117,7 @@ var remedies = []struct {
 		`give the fence device all_systems="1" if it names every z/VM system that can run the guest`},
 	{fence.CauseNoGuest, correctPort + ": it is the name of the guest"},
 	{fence.CauseExpired, api.ExpiredRemedy("DEVICE")},
-	{fence.CauseCertificate, api.TrustRemedy("DEVICE")},
+	{fence.CauseUntrusted | fence.CauseCertificate, api.TrustRemedy("DEVICE")},
 	{fence.CauseConnectionRefused,
 		"start SMAPI on z/VM (XAUTOLOG VSMGUARD), or correct ipaddr and ipport of the fence device"},
 	{fence.CauseTimeout,
@@ -132,8 +131,8 @@ const correctPort = "correct the port of this node's fence device in cluster.con
 // remedyFor returns what to do about a method that has failed, and the cause. The cause is "" if it is not known.
 func remedyFor(m ondemand.MethodResult) (fix, cause string) {
 	for _, known := range remedies {
-		if known.cause.In(m.Reason()) {
-			return known.fix, string(known.cause)
+		if m.Cause().Has(known.cause) {
+			return known.fix, fmt.Sprint(known.cause)
 		}
 	}
 	if m.SaidOff() {
