@@ -40,13 +40,16 @@ func TestAgent_SlowZVM(t *testing.T) {
 				if tc.want == zvmsim.Off && strings.Contains(fault, "execute=late") {
 					continue // z/VM accepts a logon in the same way if the guest then fails to start.
 				}
-				synctest.Test(t, func(t *testing.T) {
-					b := newBench(t, zvmtest.Config("CNODE1", "CNODE2"))
-					b.sim.Fault(t, fault)
-					for action := range strings.FieldsSeq(tc.actions) {
-						b.repeat(t, manualStdin+tc.options+"action="+action+"\n")
-					}
-					b.staysAt(t, tc.want, tc.name+" with "+fault)
+				t.Run(tc.name+" with "+fault, func(t *testing.T) {
+					t.Parallel() // Each poll reads the ledger's files, which makes this the package's longest test.
+					synctest.Test(t, func(t *testing.T) {
+						b := newBench(t, zvmtest.Config("CNODE1", "CNODE2"))
+						b.sim.Fault(t, fault)
+						for action := range strings.FieldsSeq(tc.actions) {
+							b.repeat(t, manualStdin+tc.options+"action="+action+"\n")
+						}
+						b.staysAt(t, tc.want, tc.name+" with "+fault)
+					})
 				})
 			}
 		}
