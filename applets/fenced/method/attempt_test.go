@@ -330,3 +330,23 @@ func TestStart_Answered(t *testing.T) {
 		}
 	}
 }
+
+// Only z/VM's "off" for a running node points to a wrong name. Another device may just not have unfenced it yet.
+func TestStatus_OffIsAWrongName(t *testing.T) {
+	t.Parallel()
+	for _, tc := range []struct {
+		device  string
+		running bool
+		want    fence.Cause
+	}{
+		{`fence_zvm port="G"`, true, fence.CauseNoGuest},
+		{`fence_zvm port="G"`, false, 0},
+		{`a port="G"`, true, 0},
+	} {
+		run, actions, _ := New(epoch, ModeStatus, methods(t, tc.device), "CNODE1", Options{Running: tc.running})
+		done := run.Step(epoch, Ended{ID: actions[0].(Start).ID, Exit: exitOff})[0].(Done)
+		if got := done.Result.Entries[0].Cause; got != tc.want {
+			t.Errorf("%+v: got the cause %#x", tc, got)
+		}
+	}
+}
