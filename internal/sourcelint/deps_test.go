@@ -21,7 +21,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/goldentest"
 	"github.com/haobox/haobox/platform/testskip"
 )
@@ -448,26 +447,6 @@ var impure = []string{
 // routeTables are the packages that may spell out a route of our control sockets.
 var routeTables = []string{"internal/api", "applets/fence_zvm/smapid", "internal/util/rpc"}
 
-// selfStarters are the packages that may start our own binary, with what they start. All others call the function.
-var selfStarters = map[string]string{
-	"applets/feature/demo":              "the daemons and commands that it shows",
-	"applets/ksys/cmd/ksystools":        "nothing: it links the scripts to the binary",
-	"applets/ksys/cmd/phasim":           "nothing: it links the simulated commands to the binary",
-	"applets/rgmanager/cmd/rgtools":     "resource agents",
-	"applets/haobox/node/install":       "nothing: it copies the binary",
-	"applets/haobox/cluster/report":     "the commands whose output a support case wants",
-	"applets/feature/roll":              "the command's unit, which must outlive an update of the daemons",
-	"applets/haobox/node/sharedstorage": "nothing: it names the binary in a file",
-	"applets/haobox/setup/invitation":   "ricci, where no systemd starts it",
-	"internal/daemon":                   "nothing: it notices that the binary was replaced",
-	"applets/fenced/fenceexec":          "fence agents",
-	"applets/rgmanager/agents":          "a part of an agent that may hang",
-	"applets/rgmanager/agents/ocf":      "nothing: it links crm_attribute and the like to the binary",
-	"applets/rgmanager/rgmanagerhost":   "the guard that outlives a hung rgmanager",
-	"applets/rgmanager/resourceexec":    "resource agents",
-	"platform/proc":                     "a daemon in the background, and the launcher of its programs",
-}
-
 // sourceFault says which rule a piece of source in a package breaks, or returns "".
 func sourceFault(pkg string, n ast.Node) string {
 	text := ""
@@ -484,10 +463,8 @@ func sourceFault(pkg string, n ast.Node) string {
 		return text + " counts a pause of this process: use platform.WithLimit or platform.AfterLimit"
 	case route.MatchString(text) && !slices.Contains(routeTables, pkg):
 		return text + " is a route: use its api.Call"
-	case (text == "os.Executable" || text == `"/proc/self/exe"`) && selfStarters[pkg] == "":
-		return text + " would run one of our commands: call its function"
 	}
-	return cmp.Or(rawAccess(pkg, n), hiddenFlow(n))
+	return hiddenFlow(n)
 }
 
 // runsAgents matches the packages in which the end of a limit fails a resource.
@@ -523,12 +500,8 @@ func sourceFaults(fset *token.FileSet, name string, source any) (faults []string
 		return nil, err
 	}
 	for n := range ast.Preorder(f) {
-		fault := sourceFault(filepath.Dir(name), n)
-		if namesAgent(n) && !mayNameAgents(name) {
-			fault = "this names a fence agent: ask config.FenceAgentNamed, or the agent's driver"
-		}
-		fault = cmp.Or(fault, proseFault(name, n), reservedCall(name, n), environmentFault(name, n),
-			realNodeFault(name, n), effectAfterError(n), unquotedName(name, n))
+		fault := cmp.Or(sourceFault(filepath.Dir(name), n), secondHelper(name, n), corosyncReload(name, n),
+			environmentFault(name, n), effectAfterError(n), unquotedName(name, n))
 		if fault != "" {
 			faults = append(faults, fmt.Sprintf("%s: %s", fset.Position(n.Pos()), fault))
 		}
@@ -569,60 +542,13 @@ func TestDeps_Sources(t *testing.T) {
 func TestDeps_SourceRulesBite(t *testing.T) {
 	t.Parallel()
 	for body, want := range map[string]int{
-		`time.Now()`: 1, `get("GET /v1/status")`: 1, `run("/proc/self/exe")`: 1,
+		`time.Now()`: 1, `get("GET /v1/status")`: 1,
 		`if n++; n > 1 {}`: 1, `switch { case a: default: b() }`: 1,
-		`e.Get("recovery")`: 1, `n.Value(resource.AttrDomain)`: 1, `e.Get("mountpoint")`: 0,
 		`if n := f(); n > 1 {}`: 0, `if n, err = f(); err != nil {}`: 0,
 	} {
 		faults, err := sourceFaults(token.NewFileSet(), "applets/fenced/a.go", "package p; func f() {"+body+"}")
 		if err != nil || len(faults) != want {
 			t.Errorf("%s: %q, %v; want %d faults", body, faults, err, want)
-		}
-	}
-}
-
-// agentNamers are the files and folders that may know a fence agent by its name, with the reason.
-var agentNamers = map[string]string{
-	"conf/config/fenceagent.go":   "the table",
-	"applets/fence_zvm":           "its driver and its simulator",
-	"applets/feature/hmc":         "its driver",
-	"applets/feature/libvirt":     "its driver",
-	"applets/fenced/hypervisor":   "the drivers",
-	"conf/config/fenceibmz.go":    "the rules for devices of the HMC in cluster.conf",
-	"conf/config/zvmaddress.go":   "the rules for devices of z/VM in cluster.conf",
-	"applets/haobox/config/rhel6": "what has changed for each agent since RHEL 6",
-	"applets/feature/simulate":    "the simulators",
-}
-
-// namesAgent reports whether a piece of source is the name of a hypervisor's fence agent, or a constant for one.
-func namesAgent(n ast.Node) bool {
-	constants := []string{"AgentZVMIP", "AgentZVMIUCV", "AgentLPAR", "AgentHostLPAR", "AgentLibvirt",
-		"zvm.IP", "zvm.IUCV", "hmc.Power", "hmc.Host", "libvirt.AgentName"}
-	switch n := n.(type) {
-	case *ast.BasicLit:
-		name := strings.Trim(n.Value, "\"`")
-		return !strings.Contains(name, "/") && config.FenceAgentNamed(name).Hypervisor != ""
-	case *ast.Ident, *ast.SelectorExpr:
-		return slices.Contains(constants, types.ExprString(n.(ast.Expr)))
-	}
-	return false
-}
-
-// mayNameAgents reports whether a file is in agentNamers.
-func mayNameAgents(file string) bool {
-	return file != "." && (agentNamers[file] != "" || mayNameAgents(filepath.Dir(file)))
-}
-
-// TestDeps_AgentNames shows that TestDeps_Sources keeps the names of agents in their places.
-func TestDeps_AgentNames(t *testing.T) {
-	t.Parallel()
-	const source = `package p; var _ = []any{"fence_libvirt", config.AgentLPAR, zvm.IP, "see fence_zvmip(8)"}`
-	for file, want := range map[string]int{
-		"applets/haobox/monitor/doctor/a.go": 3, "applets/fence_zvm/a.go": 0,
-	} {
-		faults, err := sourceFaults(token.NewFileSet(), file, source)
-		if err != nil || len(faults) != want {
-			t.Errorf("%s: %q, %v; want %d faults", file, faults, err, want)
 		}
 	}
 }

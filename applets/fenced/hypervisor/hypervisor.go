@@ -12,7 +12,7 @@
 //     machine is, and supplies the flags of "haobox init", the checks of "haobox doctor" and the form of the web
 //     console luci. A drill needs only the agent.
 //
-// No other file names the agent; TestDeps_AgentNames sees to that.
+// No other file names the agent.
 package hypervisor
 
 import (

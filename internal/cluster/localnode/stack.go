@@ -57,8 +57,8 @@ func StackOf(env platform.Env) Stack {
 	return embeddedStack{env}
 }
 
-// OnCorosync reports whether the engine is corosync. It is for code that works on corosync's own files and sockets,
-// and internal/sourcelint lists that code. Everything else asks Stack for what it needs.
+// OnCorosync reports whether the engine is corosync. It is for code that works on corosync's own files and sockets.
+// Everything else asks Stack for what it needs.
 func OnCorosync(env platform.Env) bool {
 	which := env.Getenv(EngineVariable)
 	return which == "" || which == "corosync"
