@@ -8,17 +8,17 @@ package daemon
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/finding"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 )
 
 // rivalsFile has the rivals that rgmanager last found on this node, as JSON. It is missing if there were none.
-const rivalsFile = RunDir + "/rgmanager.rivals"
+var rivalsFile = statefile.JSON[[]api.AnswerItem]{Path: RunDir + "/rgmanager.rivals", Mode: statefile.Private}
 
 // NoteRivals records the rivals of this node for its report, unless they are unchanged. It leaves out the findings
 // that only say that something could not be checked.
@@ -30,18 +30,14 @@ func NoteRivals(files platform.FS, found []finding.Finding) error {
 	case slices.Equal(found, notedRivals(files)):
 		return nil
 	case len(found) == 0:
-		return files.Remove(rivalsFile)
+		return files.Remove(rivalsFile.Path)
 	}
-	text, _ := json.Marshal(api.NodeAnswer{Findings: found}.Items()) // It has only strings.
-	return files.WriteFile(rivalsFile, text, 0o600)
+	return rivalsFile.Write(files, api.NodeAnswer{Findings: found}.Items())
 }
 
 // notedRivals returns what NoteRivals has recorded. A file that is missing or damaged counts as empty.
 func notedRivals(files platform.FS) []finding.Finding {
-	var items []api.AnswerItem
-	if text, err := files.ReadFile(rivalsFile); err != nil || json.Unmarshal(text, &items) != nil {
-		return nil
-	}
+	items, _ := rivalsFile.Read(files)
 	return api.AnswerOf(items).Findings
 }
 

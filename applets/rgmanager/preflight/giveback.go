@@ -8,10 +8,8 @@ package preflight
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
@@ -19,10 +17,11 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/unitguard"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/finding"
+	"github.com/haobox/haobox/internal/util/statefile"
 )
 
-// takeoverPath holds the last takeover of this node. It is in /run, like the record of the change itself.
-const takeoverPath = "/run/haobox/takeover.json"
+// takeoverFile holds the last takeover of this node. It is in /run, like the record of the change itself.
+var takeoverFile = statefile.JSON[takeover]{Path: "/run/haobox/takeover.json", Mode: statefile.Private}
 
 // takeover is what a node has done to its units for one version of the configuration.
 type takeover struct {
@@ -50,13 +49,9 @@ func GiveBack(ctx context.Context, version int, ask Ask) (api.PreflightResult, e
 }
 
 // readTakeover returns the record for a version. It is empty if this node has taken nothing over for it.
-func (n Node) readTakeover(version int) (t takeover, err error) {
-	text, err := n.Env.FS.ReadFile(takeoverPath)
-	if err == nil {
-		err = json.Unmarshal(text, &t)
-	}
-	ofOtherVersion := err == nil && t.Version != version
-	if errors.Is(err, fs.ErrNotExist) || ofOtherVersion {
+func (n Node) readTakeover(version int) (takeover, error) {
+	t, err := takeoverFile.Read(n.Env.FS)
+	if err == nil && t.Version != version {
 		return takeover{Version: version}, nil
 	}
 	return t, err
@@ -79,8 +74,7 @@ func (n Node) recordTakeover(ctx context.Context, version int, claims, current [
 			t.Resources = append(t.Resources, r)
 		}
 	}
-	text, _ := json.Marshal(t) // It has only texts and numbers.
-	return n.Env.FS.WriteFile(takeoverPath, text, 0o600)
+	return takeoverFile.Write(n.Env.FS, t)
 }
 
 // runningUnits returns the units of a resource that are running outside the cluster.
@@ -119,7 +113,7 @@ func (n Node) giveBack(ctx context.Context, version int) (found []finding.Findin
 		}
 	}
 	// If the file stays, it still describes the units correctly, and the next takeover replaces it.
-	_ = n.Env.FS.Remove(takeoverPath)
+	_ = n.Env.FS.Remove(takeoverFile.Path)
 	return found
 }
 

@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"net/url"
-	"path"
 	"slices"
 	"sync"
 	"time"
@@ -20,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
+	"github.com/haobox/haobox/internal/util/statefile"
 )
 
 // This file records when each service was available, as seen from this node, and saves those records in a file. After
@@ -186,9 +186,8 @@ func (o *observer) keepSaving(ending <-chan struct{}) {
 		last = o.wait(factor*saveDelay, ending, nil)
 		var saved availability.Saved
 		o.withRecorder(func(r *availability.Recorder) { saved = r.Save() })
-		text, _ := json.Marshal(saved)                   // It has only strings and integers.
-		_ = o.d.Env.FS.MkdirAll(path.Dir(o.file), 0o755) // The write says what is wrong.
-		err := o.d.Env.FS.WriteFile(o.file, text, 0o600)
+		text, _ := json.Marshal(saved) // It has only strings and integers.
+		err := statefile.File{Path: o.file, Mode: statefile.Private}.Write(o.d.Env.FS, text)
 		if err != nil && !failing {
 			o.d.Warnf("save the availability records: %v; retrying in the background", err)
 		}

@@ -4,7 +4,6 @@ package rgmanagerhost
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -110,8 +109,7 @@ func (h *daemonHost) updateHealthPage(memory statuspage.Memory) (next statuspage
 	h.health.page.Store(p)
 	h.d.Events.Publish(events...)
 	if !slices.Equal(next, memory) {
-		text, _ := json.Marshal(next) // strings and times of day
-		if err := h.d.Env.FS.WriteFile(daemon.ProblemsFile, text, 0o600); err != nil {
+		if err := daemon.ProblemsFile.Write(h.d.Env.FS, next); err != nil {
 			h.d.Debugf("save the start times of problems: %v", err)
 		}
 	}

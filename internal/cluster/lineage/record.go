@@ -12,12 +12,12 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
-	"path"
 	"slices"
 
 	"github.com/haobox/haobox/conf/confchange"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/cluster/stayout"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -184,10 +184,7 @@ func Update(files platform.FS, cluster string, change func(*Record)) (Record, er
 	if bytes.Equal(before, after) {
 		return r, nil
 	}
-	err := files.MkdirAll(path.Dir(Path), 0o755)
-	if err == nil {
-		err = files.WriteFile(Path, after, 0o600)
-	}
+	err := statefile.File{Path: Path, Mode: statefile.Private}.Write(files, after)
 	if err != nil {
 		return r, fmt.Errorf("save the configuration history: %w", err)
 	}

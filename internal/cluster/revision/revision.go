@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/conf/confchange"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/secrets"
+	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
@@ -27,8 +28,6 @@ import (
 const (
 	// Dir holds the revisions. Only root can enter it, because a cluster.conf may have passwords.
 	Dir = "/var/lib/haobox/revisions"
-	// announcedPath holds the Announcement while an activation is under way.
-	announcedPath = "/run/haobox/announced.json"
 
 	// Most is how many revisions are kept, and maxBytes how large they may be together. Both are our choice.
 	Most     = 50
@@ -52,35 +51,29 @@ type Announcement struct {
 	Made uptime.Stamp `json:"made,omitzero"`
 }
 
+// announced holds the Announcement while an activation is under way.
+var announced = statefile.JSON[Announcement]{Path: "/run/haobox/announced.json", Mode: statefile.Private}
+
 // Announce leaves an announcement for the process that will call Record.
 func Announce(files platform.FS, a Announcement) error {
 	a.Made = uptime.Now(files)
-	text, err := json.Marshal(a)
-	if err != nil {
-		return err
-	}
-	err = files.MkdirAll(path.Dir(announcedPath), 0o755)
-	if err != nil {
-		return err
-	}
-	return files.WriteFile(announcedPath, text, 0o600)
+	return announced.Write(files, a)
 }
 
 // Announced returns the announcement and when it was made. Both are zero if there is none.
 func Announced(files platform.FS) (a Announcement, at time.Time) {
-	info, err := files.Stat(announcedPath)
-	if err != nil {
-		return a, at
+	info, err := files.Stat(announced.Path)
+	if err == nil {
+		a, err = announced.Read(files)
 	}
-	text, err := files.ReadFile(announcedPath)
-	if err != nil || json.Unmarshal(text, &a) != nil {
+	if err != nil {
 		return Announcement{}, at
 	}
 	return a, info.ModTime()
 }
 
 // Withdraw removes the announcement.
-func Withdraw(files platform.FS) { _ = files.Remove(announcedPath) } // Usually there is none.
+func Withdraw(files platform.FS) { _ = files.Remove(announced.Path) } // Usually there is none.
 
 // Record keeps conf, which comes into force now, with what was announced of its version. old is the configuration
 // that it replaces, or nil if this node has not seen that. A configuration that is kept already stays as it is.
