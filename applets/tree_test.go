@@ -91,8 +91,6 @@ func TestTree_Answers(t *testing.T) {
 		"service add x --copies 2":              "copies",
 		"service add x --check":                 "check",
 		"apply x":                               "'config apply'?",
-		"apply --json - --check -h":             "haobox config apply -", // Release 0.3.0 calls these two.
-		"operation list --json -h":              "haobox cluster operation list -",
 		remote + "config apply x":               "needs a token",
 		remote + "node attribute list":          "needs a token",
 		remote + "node uninstall --dry-run":     "run it on a node",

@@ -66,7 +66,6 @@ func (p Program) Run(ctx context.Context, env platform.Env, args []string) error
 	if len(args) > 1 && args[1] == completeCommand {
 		return t.complete(app, args[2:])
 	}
-	args = slices.Concat(args[:1], respell(args[1:])) // A few old spellings of commands are still accepted.
 	err := cmdline.Dialect{Syntax: getopt.Go}.Run(ctx, env, app, args)
 	if wantsJSON(args) {
 		return out.end(err) // It prints an error as JSON, unless the command has printed something.

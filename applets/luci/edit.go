@@ -137,26 +137,12 @@ func (r dialogMaker) home(e *xmldoc.Element) (tab, href string) {
 	return "", ""
 }
 
-// formerServiceDialogs added a service up to release 0.3.0. People may still have their addresses.
-var formerServiceDialogs = []string{"service", "database"}
-
-// leadToNewService answers for formerServiceDialogs. It refuses their posted fields, which the new form would misread.
-func (r configPages) leadToNewService() error {
-	if r.posted() {
-		return errors.New("this form no longer exists; choose Add a Service on the Services tab")
-	}
-	return r.redirect(r.scope.url("add-service"))
-}
-
 // editPage serves edit/NAME. It works on the draft: cluster.conf with the user's pending changes.
 func (r configPages) editPage() error {
 	doc := r.changes.draft()
 	at, err := r.dialogs.target(doc)
 	if err != nil {
 		return err
-	}
-	if at == doc.Root && slices.Contains(formerServiceDialogs, r.PathValue("name")) {
-		return r.leadToNewService()
 	}
 	for _, kind := range dialogKinds() {
 		if kind.name != r.PathValue("name") || kind.role != roleOf(at) {

@@ -38,7 +38,7 @@ func TestServiceGrants_OnlyTheNamedOnes(t *testing.T) {
 		ann.gets("404", "POST", "/cluster/c/service-action", "name=web&node=n1&do="+word)
 	}
 	ann.gets("403", "POST", "/cluster/c/node-action", "do=standby&name=n1&confirmed=1")
-	ann.gets("403", "POST", "/cluster/c/edit/service", "name=new")
+	ann.gets("403", "POST", "/cluster/c/add-service", "name=new")
 	if diff := cmp.Diff(before, c.state(n1)); diff != "" {
 		t.Fatalf("a refused request had an effect (-before +after):\n%s", diff)
 	}

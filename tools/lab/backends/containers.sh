@@ -565,9 +565,7 @@ set_up() {
 		if [ -z "${LAB_KEYLESS:-}" ] && [ ! -e "$etc/corosync/authkey" ]; then
 			printf %s "$key" | install -m 400 /dev/stdin "$etc/corosync/authkey"
 		fi
-		# The second spelling is that of commits from before 0.3.0, with which some benches compare.
 		"$haobox" config corosync --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null ||
-			"$haobox" corosync-conf --config "$2" >"$etc/corosync/corosync.conf" 2>/dev/null ||
 			die "$2: no corosync.conf can be made of it"
 		echo "$units" >"$LAB_DIR/n$k/enable"
 	done
