@@ -23,7 +23,7 @@ type AnswerItem struct {
 	Text      string     `json:"text" cbor:"2,keyasint,omitempty"`
 	Fix       string     `json:"fix,omitempty" cbor:"3,keyasint,omitempty"`
 	Node      string     `json:"node,omitempty" cbor:"-"`
-	Inventory *Inventory `json:"-" cbor:"50,keyasint,omitempty" since:"9"`
+	Inventory *Inventory `json:"-" cbor:"50,keyasint,omitempty"`
 	UUID      string     `json:"-" cbor:"4,keyasint,omitempty"`
 }
 

@@ -65,7 +65,7 @@ type Proof struct {
 	// CalledOn identifies the machines that a device reported as on while the node counted as running.
 	CalledOn []TargetID `json:"called_on,omitempty" cbor:"9,keyasint,omitempty"`
 	// Routine marks a proof that a fence daemon has made by itself, and therefore repeats.
-	Routine bool `json:"routine,omitempty" cbor:"10,keyasint,omitempty" since:"5"`
+	Routine bool `json:"routine,omitempty" cbor:"10,keyasint,omitempty"`
 }
 
 // MaxAge returns for how long "haobox status" relies on the proof.

@@ -33,8 +33,8 @@ type DiskStatus struct {
 	// NotExempt are the ids of the members that their watchdogs would reset if they lost both the disk and quorum.
 	// Maintenance mode empties the list, except for a node that cannot write to the disk or runs an older release.
 	NotExempt []int `json:"not_exempt,omitempty"`
-	// Unwatched are the ids of the members that do not report whether clients can reach them. They run release 0.3.0,
-	// or know no network interface for their clients.
+	// Unwatched are the ids of the members that do not report whether clients can reach them. They know no
+	// network interface for their clients.
 	Unwatched []int `json:"unwatched,omitempty"`
 	// LinkOnly are the ids of the members that can tell only by their network links whether clients can reach them,
 	// because no router answers now.

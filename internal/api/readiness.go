@@ -14,8 +14,8 @@ type Shortfall struct {
 	// Text says what is wrong. It is "" if the node has too many shortfalls to describe them all.
 	Text string `json:"text,omitempty" cbor:"3,keyasint,omitempty"`
 	// Requested says that a resource of a running service was stopped on purpose. It is set only when the daemons use
-	// this type to tell each other of such an outage, which they do from version 9 of their protocol.
-	Requested bool `json:"-" cbor:"40,keyasint,omitempty" since:"9"`
+	// this type to tell each other of such an outage.
+	Requested bool `json:"-" cbor:"40,keyasint,omitempty"`
 }
 
 // Cause names the resource, and says what is wrong with it.

@@ -119,8 +119,7 @@ type Standby struct {
 	Node cluster.NodeID `json:"node"`
 	// On makes the node give up its services and get no new ones. Without it, the standby ends.
 	On bool `json:"on"`
-	// Temporary says that the standby is not saved, and ends when the node's rgmanager does. It is refused with the
-	// status 400 while a member has release 0.3.0.
+	// Temporary says that the standby is not saved, and ends when the node's rgmanager does.
 	Temporary bool `json:"temporary,omitempty"`
 }
 

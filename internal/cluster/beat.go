@@ -2,8 +2,7 @@ package cluster
 
 import "time"
 
-// Beat is the time between two of a daemon's checks of its node. Release 0.3.0 also sends its routine messages at that
-// interval. Our choice.
+// Beat is the time between two of a daemon's checks of its node. Our choice.
 const Beat = 3 * time.Second
 
 // UntilBeat returns the time until the clock next shows a multiple of Beat, which is at most Beat.

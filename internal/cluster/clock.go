@@ -101,9 +101,6 @@ func (c *Clock) Adopt(stamp time.Time) {
 	}
 }
 
-// UseTimeOfDay sets the cluster time to the time of day. It is for a group that uses an older protocol without stamps.
-func (c *Clock) UseTimeOfDay() { c.set(c.local.Round(0)) }
-
 // Save returns what Resume needs. It should reach the disk whenever its Offset has changed.
 func (c *Clock) Save() SavedClock {
 	return SavedClock{Offset: c.Offset(), At: c.now.Unix()}

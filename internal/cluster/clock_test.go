@@ -29,7 +29,6 @@ func TestClock(t *testing.T) {
 		{"a snapshot whose time was cut", adopt(-time.Second), 0, 0},
 		{"a restart with a clock that is still ahead", resume(3600, -3*time.Hour), -time.Hour, time.Hour},
 		{"a restart with a clock that was set back", resume(0, time.Hour), time.Hour, -time.Hour},
-		{"an older protocol", func(c *cluster.Clock) { adopt(time.Hour)(c); c.UseTimeOfDay() }, 0, 0},
 	} {
 		var c cluster.Clock
 		c.Advance(day)

@@ -12,18 +12,6 @@ import (
 //     Replicated times use it: those of maintenance mode, proofs of fencing, refused logins and identities.
 //   - The time of day is only shown, in the history, the events and the status.
 
-// hasClusterTime reports whether the group's protocol has the cluster time, which came with version 5. Version 4 goes
-// by each node's time of day. The version is 0 before the daemons have agreed on one, which stands for the newest.
-func (lk *link) hasClusterTime() bool { return lk.state.version == 0 || lk.state.version >= 5 }
-
-// advanceClock brings the cluster time up to the present step. It must run after setTime.
-func (lk *link) advanceClock() {
-	lk.clock.Advance(lk.now)
-	if !lk.hasClusterTime() {
-		lk.clock.UseTimeOfDay()
-	}
-}
-
 // resumeAfter moves the cluster time forward to a time that an earlier daemon has saved. That time is certainly in
 // the past, even if the time of day was set back since. Once this node has the group's state, it keeps the group's
 // clock.
@@ -33,23 +21,16 @@ func (lk *link) resumeAfter(saved time.Time) {
 	}
 }
 
-// adoptTime sets the cluster time to that of a snapshot of the state that another member has sent. A snapshot of
-// version 4 has none. It clears the stamp, which is not part of the replicated state.
+// adoptTime sets the cluster time to that of a snapshot of the state that another member has sent. It clears the
+// stamp, which is not part of the replicated state.
 func (lk *link) adoptTime(st *state) {
-	if st.Stamp == 0 {
-		lk.clock.UseTimeOfDay()
-	} else {
-		lk.clock.Adopt(time.Unix(0, st.Stamp))
-	}
+	lk.clock.Adopt(time.Unix(0, st.Stamp))
 	st.Stamp = 0
 }
 
 // shareClock sends the cluster time to the group when that is due, so that the members' clocks stay together while no
 // other commands are sent. It needs no timer, because compareStates asks for regular Ticks.
 func (lk *link) shareClock() {
-	if !lk.hasClusterTime() {
-		return
-	}
 	if lk.clock.ShareDue() && len(lk.replica.View().Members) > 1 {
 		lk.send(command{Kind: kindClock})
 	}

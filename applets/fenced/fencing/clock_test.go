@@ -70,20 +70,3 @@ func TestClock_SavedProofIsInThePast(t *testing.T) {
 		t.Errorf("the proof has not expired: %+v", s)
 	}
 }
-
-// In version 4, each node goes by its own time of day. A node whose clock is ahead does not end maintenance mode for
-// the master.
-func TestClock_Version4FollowsNobody(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, 3)
-	r.tell(1, SetMaintenance{Until: r.now.Add(30 * time.Minute), By: "root"})
-	r.fail(3)
-	for _, c := range r.cores {
-		(*stateMachine)(c).Agreed(cluster.Agreement{Version: 4})
-	}
-	sender, echo := r.core(2), command{version: 4, Kind: kindRaceAck, SentAt: r.now.Add(time.Hour)}
-	r.act(sender, Send{sender.replica.Command(echo.encode())})
-	r.flow()
-	r.want()
-	r.after(30*time.Minute, "1: fence 3")
-}

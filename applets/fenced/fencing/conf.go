@@ -63,9 +63,9 @@ type Config struct {
 	Events bool
 	// Prove lets the daemon test the fence devices by itself, to prove that fencing would work.
 	Prove bool
-	// NextRelease makes the daemon offer a version of the protocol that stands in for the next release. Only the
-	// simulator sets it, and only New reads it.
-	NextRelease bool
+	// Newest is the newest version of the protocol that the daemon offers. 0 means that of this release; tests of
+	// rolling updates set Oldest.
+	Newest uint8
 }
 
 // Node is a node of the configuration.

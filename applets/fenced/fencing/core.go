@@ -102,11 +102,7 @@ func New(cfg Config, self cluster.Member) *Core {
 	}
 
 	// The replica is the only one that calls back, with what the group has agreed on.
-	var m cluster.Machine = (*stateMachine)(c)
-	if cfg.NextRelease { // Only the simulator sets this, to test an upgrade of the protocol.
-		m = &nextRelease{stateMachine: (*stateMachine)(c), oldest: oldest}
-	}
-	c.replica = cluster.NewReplica(m, self)
+	c.replica = cluster.NewReplica((*stateMachine)(c), self)
 	return c
 }
 
@@ -115,7 +111,7 @@ func New(cfg Config, self cluster.Member) *Core {
 func (c *Core) Step(now time.Time, ev Event) []Action {
 	c.fencer.detectPause(now)
 	c.setTime(now)
-	c.advanceClock()
+	c.clock.Advance(c.now)
 	c.rollCall.detectStall()
 	before := c.visibleStatus()
 	if !c.exited {

@@ -654,7 +654,7 @@ func TestCore_Versions(t *testing.T) {
 	}
 	sent[begin] = 9
 	s.engine(cluster.Message{From: cluster.Member{Node: 2, Instance: 2}, Payload: sent})
-	if len(s.log) != 1 || !strings.Contains(s.log[0], "uses version 9, and this one supports 4 to 6") {
+	if len(s.log) != 1 || !strings.Contains(s.log[0], "uses version 9, and this one supports 5 to 6") {
 		t.Errorf("%q", s.log)
 	}
 	var errs []error

@@ -2,6 +2,7 @@ package fencing
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"hash/fnv"
 	"log/slog"
@@ -136,7 +137,7 @@ func (c *Core) replaceState(st *state) {
 
 // Versions returns the oldest and the newest version of the protocol that this daemon knows. It implements
 // cluster.Versioned.
-func (m *stateMachine) Versions() (uint8, uint8) { return oldest, version }
+func (m *stateMachine) Versions() (uint8, uint8) { return Oldest, cmp.Or(m.cfg.Newest, version) }
 
 // Agreed changes over to the version that the members use, and refuses the daemons that do not know it.
 func (m *stateMachine) Agreed(a cluster.Agreement) {

@@ -82,7 +82,7 @@ func TestLogin_Bounded(t *testing.T) {
 	var s state
 	for i := range maxPasswords + 1 {
 		s.applyLogin(cluster.Member{},
-			command{Kind: kindLoginVerdict, PasswordID: fmt.Sprint(i), SentAt: time.Unix(1, 0)})
+			command{Kind: kindLoginVerdict, PasswordID: fmt.Sprint(i), Stamp: 1})
 	}
 	if got, err := decodeState(s.encode()); err != nil || got.Refusals[0].PasswordID != "1" {
 		t.Errorf("%+v, %v", got, err)

@@ -64,7 +64,7 @@ type state struct {
 	// Identities hold the newest identity of each node, for at most maxProofs nodes. The time of each only rises.
 	Identities Identities `cbor:"70,keyasint,omitempty"`
 	// Stamp is the cluster time of the sender of a snapshot, in Unix nanoseconds. It is 0 in a state that is in use.
-	Stamp int64 `cbor:"95,keyasint,omitempty" since:"5"`
+	Stamp int64 `cbor:"95,keyasint,omitempty"`
 
 	// transitions are what has happened to the state since the core last logged it. They are not replicated.
 	transitions []transition `cbor:"-"`

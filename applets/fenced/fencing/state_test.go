@@ -155,7 +155,7 @@ func TestState_Readmits(t *testing.T) {
 		s.applyView(v)
 		v = come(v, 12, three)
 		s.applyView(v)
-		about := command{Node: 3, FailureID: s.victim(3).FailureID, SentAt: now.Add(time.Second)}
+		about := command{Node: 3, FailureID: s.victim(3).FailureID, Stamp: now.Add(time.Second).UnixNano()}
 		for _, about.Kind = range []kind{kindNewDaemon, kindJoin, kindOfferRejoin, kindReadmit} {
 			s.apply(three, v, about)
 		}

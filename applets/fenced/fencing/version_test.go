@@ -7,67 +7,74 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// update restarts the daemon of a node as the next release, which knows the versions from oldest on.
-func (r *rig) update(id cluster.NodeID, oldest uint8) *nextRelease {
-	r.t.Helper()
-	return r.replace(id, cluster.Left, oldest)
+// nextVersion is a version of the protocol that this release does not know.
+const nextVersion = version + 1
+
+// foreigner is a daemon of a release that knows only one version, which this release lacks. It decides like this one.
+type foreigner struct {
+	*stateMachine
+	only uint8
 }
 
-// replace is update with the way in which the old daemon ends.
-func (r *rig) replace(id cluster.NodeID, end cluster.Reason, oldest uint8) *nextRelease {
+func (f foreigner) Versions() (uint8, uint8) { return f.only, f.only }
+
+func (f foreigner) Agreed(a cluster.Agreement) {
+	agreed := a.Version
+	a.Version = version
+	f.stateMachine.Agreed(a)
+	f.group.agreed.Version = agreed // Its greeting must carry the version of the group.
+}
+
+// replace ends the daemon of a node, and starts a foreigner there.
+func (r *rig) replace(id cluster.NodeID, end cluster.Reason, only uint8) {
 	r.t.Helper()
 	r.quit(id, end)
 	c := r.newCore(id)
-	next := &nextRelease{stateMachine: (*stateMachine)(c), oldest: oldest}
-	c.replica = cluster.NewReplica(next, c.self)
+	c.replica = cluster.NewReplica(foreigner{(*stateMachine)(c), only}, c.self)
 	joined := r.add(c, cluster.Joined)
 	r.step(c, Join{})
 	r.setRing(r.in, joined)
-	return next
 }
 
 // TestVersions_RollingUpdate updates the nodes one by one, and then takes one of them back.
 func TestVersions_RollingUpdate(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 3)
-	first := r.update(1, version)
-	wantAgreed := func(want uint8) {
+	r := emptyRig(t, 3)
+	r.cfg.Newest = Oldest
+	r.boot(1, 2, 3)
+	install := func(id cluster.NodeID, newest, want uint8) {
 		t.Helper()
+		r.quit(id, cluster.Left)
+		r.cfg.Newest = newest
+		r.boot(id)
 		r.wait(2 * compareEvery)
-		if first.agreed != want || (first.commands > 0) != (want == nextVersion) {
-			t.Errorf("version %d has counted %d commands, want version %d", first.agreed, first.commands, want)
-		}
 		for _, c := range r.cores {
 			r.wantNodes(c.self.Node, "member member member")
-			if c.Repairs() > 0 {
-				t.Errorf("in version %d, node %d has found different states", want, c.self.Node)
+			if c.state.version != want || c.Repairs() > 0 {
+				t.Errorf("node %d has version %d after %d repairs, want version %d",
+					c.self.Node, c.state.version, c.Repairs(), want)
 			}
 		}
 	}
-	wantAgreed(version)
-	r.update(2, version)
-	wantAgreed(version)
-	r.update(3, version)
-	wantAgreed(nextVersion)
-	r.quit(3, cluster.Left)
-	r.boot(3)
-	wantAgreed(version)
+	install(1, version, Oldest)
+	install(2, version, Oldest)
+	install(3, version, version)
+	install(3, Oldest, Oldest)
 	r.fail(3)
 	r.want("1: fence 3")
 }
 
-// TestVersions_NextRelease shows that Config.NextRelease, which the simulator sets, makes daemons change over.
-func TestVersions_NextRelease(t *testing.T) {
+// TestVersions_RefusesRelease030: that daemon is named and stays outside, and nobody is fenced.
+func TestVersions_RefusesRelease030(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 2)
-	r.cfg.NextRelease = true
-	r.quit(1, cluster.Left)
-	r.boot(1)
-	other := r.update(2, version)
-	r.wait(2 * compareEvery)
-	if other.agreed != nextVersion {
-		t.Errorf("the daemons have agreed on version %d, want %d", other.agreed, nextVersion)
-	}
+	const versionOf030 = 4
+	r := newRig(t, 3)
+	r.replace(3, cluster.Died, versionOf030)
+	r.wait(2 * processGrace)
+	r.wantNodes(1, "member member unknown")
+	r.wantLog(1, "1: n3 cannot join the fence domain: its release does not support protocol version 6; "+
+		cluster.UpdateAdvice)
+	r.want()
 }
 
 // TestVersions_NoneInCommon restarts the daemons one by one with a release that is too far ahead.
@@ -102,7 +109,7 @@ func TestVersions_RefusedDaemonLeaves(t *testing.T) {
 		r := newRig(t, 2)
 		r.quit(2, cluster.Died)
 		c := r.newCore(2)
-		c.replica = cluster.NewReplica(&nextRelease{stateMachine: (*stateMachine)(c), oldest: nextVersion}, c.self)
+		c.replica = cluster.NewReplica(foreigner{(*stateMachine)(c), nextVersion}, c.self)
 		r.stall(r.nextRing(r.in, r.add(c, cluster.Joined))...)
 		for !c.Refused() {
 			r.deliver()

@@ -31,11 +31,10 @@ var (
 // group use the newest one that all of them know: what is decided must be the same
 // everywhere. docs/design.md says when there is a new one.
 const (
-	// version is the newest, and that of this release. Version 5 adds the cluster time to version 4 of release 0.3.0,
-	// and version 6 the flag guests and the logons that are owed.
+	// version is the newest, and that of this release. Version 6 adds the flag guests and the logons that are owed.
 	version = 6
-	// oldest is the oldest that this release works with.
-	oldest = 4
+	// Oldest is the oldest that this release works with, that of release 0.4.
+	Oldest = 5
 )
 
 // kind is the type of a command. New ones go to the end.
@@ -66,7 +65,7 @@ const (
 	kindPresent                          // The sender's daemon is working, and perhaps another member's is not.
 	kindIdle                             // The sender's rgmanager has ended, and has stopped all services.
 	kindIdentity                         // The sender says what its machine is, or offers the identities on its disk.
-	kindClock                            // Only the stamp, which keeps the clocks together. It is new in version 5.
+	kindClock                            // Only the stamp, which keeps the clocks together.
 	kindLogonDone                        // A node is no longer owed a logon. It is new in version 6.
 )
 
@@ -80,7 +79,7 @@ type command struct {
 	SentAt time.Time `cbor:"2,keyasint,omitzero"`
 	// Stamp is the sender's cluster time, in Unix nanoseconds. That clock does not jump with the time of day. Read it
 	// with the method stamp.
-	Stamp int64 `cbor:"95,keyasint,omitempty" since:"5"`
+	Stamp int64 `cbor:"95,keyasint,omitempty"`
 
 	// StartupVictims are the nodes that kindJoin makes victims if the domain is new.
 	StartupVictims []namedNode `cbor:"3,keyasint,omitempty"`
@@ -149,13 +148,8 @@ type command struct {
 	IdleRing uint64 `cbor:"65,keyasint,omitempty"`
 }
 
-// stamp returns the time of a command for decisions. Version 4 has only the sender's time of day.
-func (c command) stamp() time.Time {
-	if c.Stamp == 0 {
-		return c.SentAt
-	}
-	return time.Unix(0, c.Stamp).UTC()
-}
+// stamp returns the time of a command for decisions.
+func (c command) stamp() time.Time { return time.Unix(0, c.Stamp).UTC() }
 
 type namedNode struct {
 	ID   cluster.NodeID `cbor:"1,keyasint,omitempty"`
@@ -195,9 +189,9 @@ func decode(b []byte, pointer any) (uint8, error) {
 	if len(b) == 0 {
 		return 0, fmt.Errorf("0 bytes: %w", ErrBadMessage)
 	}
-	if b[0] < oldest || b[0] > version {
+	if b[0] < Oldest || b[0] > version {
 		return 0, fmt.Errorf("%w: it uses version %d, and this one supports %d to %d",
-			ErrVersion, b[0], oldest, version)
+			ErrVersion, b[0], Oldest, version)
 	}
 	if err := wireCodec().Decode(b[1:], b[0], pointer); err != nil {
 		return 0, fmt.Errorf("%d bytes: %w: %w", len(b), err, ErrBadMessage)

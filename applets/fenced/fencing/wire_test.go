@@ -197,7 +197,7 @@ func TestState_RoundTrip(t *testing.T) {
 // TestState_EachVersion: a node takes a snapshot of each version that it works with, also one with a full history.
 func TestState_EachVersion(t *testing.T) {
 	t.Parallel()
-	for v := uint8(oldest); v <= version; v++ {
+	for v := uint8(Oldest); v <= version; v++ {
 		s := &state{version: v, Victims: []victim{{Node: 2}, {Node: 3}}, History: make([]api.FenceOp, HistorySize)}
 		if got, err := decodeState(s.encode()); err != nil || !cmp.Equal(s, got, everything) {
 			t.Errorf("version %d: %+v, %v", v, got, err)
@@ -208,8 +208,8 @@ func TestState_EachVersion(t *testing.T) {
 // TestCommand_Bytes: the first bytes of a message.
 func TestCommand_Bytes(t *testing.T) {
 	t.Parallel()
-	c := command{version: 4, Kind: kindOverride, Node: 2, FailureID: 3}
-	want := []byte{4, 0xa5, 1, 9, 5, 2, 6, 3, 9, 0xa0, 21, 0xa0} // A struct with a time is never left out.
+	c := command{version: 5, Kind: kindOverride, Node: 2, FailureID: 3}
+	want := []byte{5, 0xa5, 1, 9, 5, 2, 6, 3, 9, 0xa0, 21, 0xa0} // A struct with a time is never left out.
 	if diff := cmp.Diff(want, c.encode()); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -223,7 +223,7 @@ func TestWire_Refusals(t *testing.T) {
 		want    error
 	}{
 		{[]byte{version + 1, 1}, ErrVersion},
-		{[]byte{oldest - 1, 1}, ErrVersion},
+		{[]byte{Oldest - 1, 1}, ErrVersion},
 		{nil, ErrBadMessage},
 		{command{Kind: kindLogonDone + 1, Node: 2}.encode(), ErrBadMessage},
 	} {
@@ -455,7 +455,7 @@ func TestRace_TurnsNeverMeet(t *testing.T) {
 // the file of a version that was never released may change.
 func TestWire_Golden(t *testing.T) {
 	t.Parallel()
-	for v := uint8(oldest); v <= version; v++ {
+	for v := uint8(Oldest); v <= version; v++ {
 		goldentest.Compare(t, fmt.Sprintf("testdata/wire-%d.golden", v), wireOf(v))
 	}
 }

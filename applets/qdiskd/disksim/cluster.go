@@ -50,8 +50,7 @@ type Member struct {
 	// Impatient makes the node's daemon read quorumdisk.StandingOutside for all nodes, as if the cluster had gone on
 	// without each. So it never keeps the disk reserved for one of them.
 	Impatient bool
-	// Network is what its daemon finds in each second. If it is nil at the daemon's start, the daemon does not look,
-	// like that of release 0.3.0.
+	// Network is what its daemon finds in each second. If it is nil at the daemon's start, the daemon does not look.
 	Network *quorumdisk.Network
 	// NoSystemd is true if nothing keeps the watchdog open when its daemon ends.
 	NoSystemd bool

@@ -7,7 +7,7 @@ import "slices"
 //
 // Each node writes its Reach into its heartbeat. A node is behind while the disk shows another one that has what it
 // has lost. That other node is ahead. The node that is behind lowers its own rank (rank.go), so that elections need
-// no new rule, and release 0.3.0 agrees with them. If it is the master, it steps down:
+// no new rule. If it is the master, it steps down:
 //
 //   - after a few cycles if the ring stands still, so that the others have a master when corosync gives them a ring
 //     of their own;
@@ -26,7 +26,7 @@ type Reach uint8
 
 // These are the values of Reach.
 const (
-	// ReachUnknown is that of release 0.3.0, and of a node that knows no interface for its clients.
+	// ReachUnknown is that of a node that knows no interface for its clients.
 	ReachUnknown Reach = iota
 	// ReachNoLink means that no interface for clients has a link.
 	ReachNoLink

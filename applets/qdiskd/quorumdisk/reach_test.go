@@ -57,7 +57,7 @@ func TestReach_Beats(t *testing.T) {
 	}
 }
 
-// TestReach_Members: only members that take part are listed, and one of release 0.3.0 has no reach.
+// TestReach_Members: only members that take part are listed, and one that does not look has no reach.
 func TestReach_Members(t *testing.T) {
 	t.Parallel()
 	c := voter()

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"iter"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +16,6 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/shell"
-	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
 )
 
@@ -36,9 +34,6 @@ const (
 	// tellPause is the least time between two lines about a wait.
 	tellPause = 3 * time.Second
 )
-
-// ErrOldRelease means that a temporary standby is not possible, because a member has release 0.3.0.
-var ErrOldRelease = errors.New("a member has an older release of haobox")
 
 // Drainer acts through the rgmanager of this node. It is safe for concurrent use if Progress is.
 type Drainer struct {
@@ -77,11 +72,7 @@ func (d Drainer) poll(ctx context.Context) iter.Seq[time.Duration] {
 func (d Drainer) SetStandby(ctx context.Context, n *api.Node, s api.Standby) (unsaved string, err error) {
 	s.Node = n.ID
 	a, err := api.SetStandby.Call(ctx, d.Daemons, s)
-	refusal, refused := errors.AsType[*unixhttp.Error](err)
-	badRequest := refused && refusal.Status == http.StatusBadRequest
 	switch {
-	case s.Temporary && badRequest: // That is how rgmanager refuses a request that an old member does not know.
-		return "", ErrOldRelease
 	case err != nil:
 		return "", fmt.Errorf("tell rgmanager: %w", err)
 	case a.Code != api.ResultOK:

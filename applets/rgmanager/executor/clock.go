@@ -17,10 +17,6 @@ import (
 //
 // link.clock converts between them. link.st is the replicated state, and a step is the handling of one event.
 
-// hasClusterTime reports whether the members use the cluster time. In version 8 of the protocol, each member stamps
-// its messages with its own time of day instead.
-func (lk *link) hasClusterTime() bool { return lk.st.Version >= 9 }
-
 // setTime takes the reading of the node's clock at the beginning of a step. In the first step, the cluster time goes
 // on from what the previous process has saved.
 func (lk *link) setTime(now time.Time) {
@@ -30,33 +26,17 @@ func (lk *link) setTime(now time.Time) {
 	if first {
 		lk.clock.Resume(lk.opt.Clock)
 	}
-	if !lk.hasClusterTime() {
-		lk.clock.UseTimeOfDay()
-	}
 }
 
 // followStamp takes the time of the message that was just applied.
-func (lk *link) followStamp() {
-	if lk.hasClusterTime() {
-		lk.clock.Follow(time.Unix(lk.st.LastStamp(), 0))
-	}
-}
+func (lk *link) followStamp() { lk.clock.Follow(time.Unix(lk.st.LastStamp(), 0)) }
 
-// adoptTime takes over the time of a snapshot. If that has no stamp, the cluster time is this node's time of day.
-func (lk *link) adoptTime(st *state.State) {
-	if st.LastStamp() == 0 {
-		lk.clock.UseTimeOfDay()
-	} else {
-		lk.clock.Adopt(time.Unix(st.LastStamp(), 0))
-	}
-}
+// adoptTime takes over the time of a snapshot.
+func (lk *link) adoptTime(st *state.State) { lk.clock.Adopt(time.Unix(st.LastStamp(), 0)) }
 
 // shareClock keeps the members' clocks together while they have nothing else to say.
 func (lk *link) shareClock() {
-	if !lk.hasClusterTime() || len(lk.engine.view.Members) <= 1 {
-		return
-	}
-	if lk.clock.ShareDue() {
+	if len(lk.engine.view.Members) > 1 && lk.clock.ShareDue() {
 		lk.broadcast(state.ClockMsg{})
 	}
 }

@@ -46,17 +46,6 @@ func TestInventories_ReachTheStatus(t *testing.T) {
 	}
 }
 
-func TestInventories_AreNotSentToAnOlderRelease(t *testing.T) {
-	t.Parallel()
-	c := newRig(t, 1, web).proc(1).Core
-	c.st.Version, c.out = 8, nil
-	c.readiness.takeCheck(reportOf(inventoryOf("a")))
-	c.readiness.send()
-	if c.sent() != nil {
-		t.Errorf("it sends %v", c.sent())
-	}
-}
-
 func TestInventories_AThousandServicesThatDiffer(t *testing.T) {
 	t.Parallel()
 	var all [2][]api.Inventory

@@ -46,7 +46,7 @@ type Options struct {
 	// Debug logs what rgmanager logs at its debug level, too.
 	Debug bool
 	// Newest is the newest version of the protocol that the core offers. 0 means state.Version; tests of rolling
-	// updates set state.TestVersion.
+	// updates set state.Oldest.
 	Newest uint8
 }
 

@@ -81,13 +81,13 @@ func TestReplica_Restore(t *testing.T) {
 		p.join.phase = tc.from
 		p.waitingClients[7] = true
 		p.inFlight["join"] = true
-		p.group.agreed.Version = state.TestVersion
+		p.group.agreed.Version = state.Oldest
 		replicaAdapter{p.Core}.Restore(p.st.Snapshot(), tc.replaced)
 		answered := slices.Contains(p.out, Action(Reply{ID: 7, Result: api.ResultAgain}))
 		if p.join.phase != tc.to || answered != (tc.to == phaseWait) || p.waitingClients[7] == answered {
 			t.Errorf("%+v: phase %d, answered %v, asked %v", tc, p.join.phase, answered, p.waitingClients)
 		}
-		if len(p.inFlight) > 0 || p.st.Version != state.TestVersion {
+		if len(p.inFlight) > 0 || p.st.Version != state.Oldest {
 			t.Errorf("%+v: sent %v, version %d", tc, p.inFlight, p.st.Version)
 		}
 	}

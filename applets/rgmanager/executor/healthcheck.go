@@ -29,9 +29,6 @@ const (
 	longestCheckedGrace = 5 * time.Minute
 )
 
-// pageOKSince is the first version of the protocol that has healthcheck.Report.PageOK.
-const pageOKSince = 9
-
 // WatchHealth asks for HealthChecked events about a service, as healthcheck.Monitor.Watch delivers them.
 type WatchHealth struct {
 	// ID is new for each watch.
@@ -204,9 +201,6 @@ func (hc *healthChecker) knownReport(r *state.Record, w *healthWatch) healthchec
 
 // sendReport sends the newest result of a watch, unless the state has it or an outage excuses it.
 func (hc *healthChecker) sendReport(r *state.Record, w *healthWatch) {
-	if hc.st.Version < pageOKSince {
-		w.report.PageOK = false // The state cannot keep it, so the result would be sent again and again.
-	}
 	if !w.report.Same(hc.knownReport(r, w)) && !hc.excused(r.Name, w) {
 		hc.broadcast(state.HealthCheckMsg{Service: r.Name, Series: w.series, Report: w.report})
 	}

@@ -66,12 +66,9 @@ func TestHealthWatch_Steps(t *testing.T) {
 	const watch, anew = "watch [80] 1m0s", "forget, watch [80] 1m0s"
 	fails := func(w watcher) { w.sees(api.HealthFailing) }
 	outlasts := func(w watcher) { w.r.Epoch++; w.l.outlastedIn = w.r.Epoch; w.nextSeries() }
-	pageIsGood := func(version uint8) func(watcher) {
-		return func(w watcher) {
-			w.st.Version = version
-			w.checks.takeReport(HealthChecked{w.checks.lastID, w.l.Name(),
-				healthcheck.Report{State: api.HealthPassing, Ports: []uint16{80}, PageOK: true}})
-		}
+	pageIsGood := func(w watcher) {
+		w.checks.takeReport(HealthChecked{w.checks.lastID, w.l.Name(),
+			healthcheck.Report{State: api.HealthPassing, Ports: []uint16{80}, PageOK: true}})
 	}
 	failsInOutage := func(requested bool) func(watcher) {
 		return func(w watcher) {
@@ -99,8 +96,7 @@ func TestHealthWatch_Steps(t *testing.T) {
 			w.did()
 			w.checks.updateWatch(w.l.Name(), nil)
 		}},
-		{"a good page is news", 1, "send", pageIsGood(9)},
-		{"but not in a version that cannot keep it", 1, "", pageIsGood(8)},
+		{"a good page is news", 1, "send", pageIsGood},
 		{"not before the join", 1, "", func(w watcher) { fails(w); w.join.phase = phaseJoining }},
 		{"not after it has left", 1, "", func(w watcher) { fails(w); w.shutdown.left = true }},
 		{"not after a pause", 1, "", func(w watcher) { fails(w); w.pause.active = true }},

@@ -115,18 +115,13 @@ func TestIntervention_FinishedRestartIsNotShown(t *testing.T) {
 }
 
 // An outage that the state cannot keep would be sent again and again.
-func TestIntervention_WhenNobodyIsTold(t *testing.T) {
+func TestIntervention_NobodyIsToldOnceTheServiceStops(t *testing.T) {
 	t.Parallel()
-	for name, change := range map[string]func(*state.State){
-		"in version 8":           func(st *state.State) { st.Version = 8 },
-		"when the service stops": func(st *state.State) { st.Records["service:web"].State = api.ServiceStopping },
-	} {
-		r := newRig(t, 2, webWithUnits)
-		r.stopByHand("a")
-		change(r.proc(1).st)
-		if got := r.proc(1).readiness.lastingOutages(); len(got) > 0 {
-			t.Errorf("%s, the owner reports %+v", name, got)
-		}
+	r := newRig(t, 2, webWithUnits)
+	r.stopByHand("a")
+	r.proc(1).st.Records["service:web"].State = api.ServiceStopping
+	if got := r.proc(1).readiness.lastingOutages(); len(got) > 0 {
+		t.Errorf("the owner reports %+v", got)
 	}
 }
 

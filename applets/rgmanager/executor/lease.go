@@ -27,9 +27,6 @@ import (
 // early takeover.
 const heartbeatEvery = cluster.RoundEvery
 
-// promptEchoSince is the first version of the protocol in which an appointer echoes a new mark at once.
-const promptEchoSince = 9
-
 // Before the version longLeaseSince, an appointer may dismiss its successor after 17 s, so only shortLease counts.
 const (
 	longLeaseSince = 10
@@ -73,15 +70,6 @@ type receivedHeartbeat struct {
 	mark     int64
 	at       time.Time
 	askedAt  time.Time // when the mark first arrived, or zero once this node has echoed it
-}
-
-// period returns the time between two rounds. An appointer of release 0.3.0 echoes only with its next heartbeat, which
-// comes up to a Beat later.
-func (ls *leases) period() time.Duration {
-	if ls.st.Version < promptEchoSince {
-		return cluster.Beat
-	}
-	return heartbeatEvery
 }
 
 // sendHeartbeat sends a heartbeat if one is due and the last one has come back. So a node that receives messages late
@@ -142,7 +130,7 @@ func (ls *leases) nextHeartbeatAt() (next earliest) {
 		next.add(ls.now)
 	}
 	if len(ls.appointers) > 0 {
-		next.add(ls.round.Next(ls.period()))
+		next.add(ls.round.Next(heartbeatEvery))
 	}
 	var patience time.Duration
 	awaited := func(id cluster.NodeID) bool { return ls.now.Sub(ls.received[id].at) > cluster.RoundGrace }
@@ -160,7 +148,7 @@ func (ls *leases) nextHeartbeatAt() (next earliest) {
 // nextHeartbeat returns the heartbeat to send now, and records it as sent. It has a new mark if this node has to ask,
 // and echoes the last mark of every other node.
 func (ls *leases) nextHeartbeat() state.HeartbeatMsg {
-	renewalDue := len(ls.appointers) > 0 && !ls.now.Before(ls.round.Next(ls.period()))
+	renewalDue := len(ls.appointers) > 0 && !ls.now.Before(ls.round.Next(heartbeatEvery))
 	if ls.greet || renewalDue {
 		ls.greet, ls.mark = false, ls.now.UnixNano()
 		ls.round.Sent(ls.now)
@@ -190,7 +178,7 @@ func (ls *leases) takeHeartbeat(from cluster.Member, m state.HeartbeatMsg) {
 	ls.greet = ls.greet || newcomer
 	if newcomer || m.Mark != last.mark {
 		last.askedAt = ls.now
-		ls.round.Hear(ls.now, ls.period())
+		ls.round.Hear(ls.now, heartbeatEvery)
 	}
 	ls.received[from.Node] = receivedHeartbeat{from.Instance, m.Mark, ls.now, last.askedAt}
 	for _, t := range ls.sentAt {

@@ -70,19 +70,6 @@ func TestLease_BesideASuccessorThatHangs(t *testing.T) {
 	}
 }
 
-// An owner of release 0.3.0 echoes a heartbeat only with its own next one, up to a Beat later.
-func TestLease_OldReleaseGetsTheOldRate(t *testing.T) {
-	t.Parallel()
-	r := emptyRig(t, 3, web)
-	r.opt.Newest = state.Oldest
-	r.boot(1, 2, 3)
-	r.watch()
-	r.wait(time.Minute)
-	if left := r.leaseLeft(2); left < proofTime+cluster.Beat {
-		t.Errorf("the lease once had %v left", left)
-	}
-}
-
 func TestLease_NewSuccessorNeedNotWaitForARound(t *testing.T) {
 	t.Parallel()
 	r := withSuccessor(t, 3)

@@ -36,9 +36,6 @@ const (
 	freshFor = time.Second
 )
 
-// outagesSince is the first version of the protocol that has state.Readiness.Outages.
-const outagesSince = 9
-
 // outage is a transient fault that a started service is waiting out. It is zero if there is none.
 type outage struct {
 	// resource is the ID of the resource that is down, and reason is what its agent has said.
@@ -183,12 +180,11 @@ func (jr *jobRunner) endOutage(l *localService) {
 	jr.services.inOutage = slices.DeleteFunc(jr.services.inOutage, func(x *localService) bool { return x == l })
 }
 
-// lastingOutages returns the list for state.Readiness.Outages. It is empty if the agreed version lacks that field.
+// lastingOutages returns the list for state.Readiness.Outages.
 func (rt *readinessTracker) lastingOutages() (all []api.Shortfall) {
 	for _, l := range rt.services.inOutage {
 		lasts := l.outage.worthShowing(rt.now, rt.conf.current.Config.Totem.Token)
-		reportable := lasts && rt.st.Version >= outagesSince
-		if reportable && rt.runsHere(rt.st.Records[l.Name()]) {
+		if lasts && rt.runsHere(rt.st.Records[l.Name()]) {
 			all = append(all, api.Shortfall{
 				Service: l.Name(), Resource: l.outage.resource, Text: l.outage.reason, Requested: l.outage.requested,
 			})

@@ -14,10 +14,6 @@ import (
 // thing that is missing is a "shortfall". Every node keeps checking the services that it may have to take over, and
 // tells the group, so that a fault shows before a failover needs the node.
 
-// inventoriesSince is the first version of the protocol that has state.Readiness.Inventories. These list the files,
-// accounts and packages of each application, so that the nodes can be compared.
-const inventoriesSince = 9
-
 // readinessTracker keeps what this node lacks for the services that it may have to take, and sends it to the group.
 // The checks themselves run in the daemon. A check of a service proves nothing while agents or a
 // person work on it, so the earlier result stays then.
@@ -119,9 +115,6 @@ func (rt *readinessTracker) replace(next state.Readiness) {
 // shortfalls of the services that run here, because their start has disproved them. The message also lists the
 // outages, which are transient faults of running services, such as a lost link.
 func (rt *readinessTracker) send() {
-	if rt.st.Version < inventoriesSince { // The state would drop them, so they would be sent again and again.
-		rt.own.Inventories = api.Inventories{}
-	}
 	disproved := func(x api.Shortfall) bool { return rt.runsHere(rt.st.Records[x.Service]) }
 	if slices.ContainsFunc(rt.own.Shortfalls, disproved) {
 		next := rt.own
@@ -129,7 +122,7 @@ func (rt *readinessTracker) send() {
 		rt.replace(next)
 	}
 	rt.own.Outages = rt.lastingOutages()
-	rt.own.SetNeverRan(rt.neverRan, rt.st.Version)
+	rt.own.SetNeverRan(rt.neverRan)
 	rt.own.SetDisks(rt.disks, rt.st.Version)
 	me := rt.me()
 	if me == nil || !me.Member {

@@ -27,7 +27,7 @@ import (
 //
 //	nodes a b c:CAPACITY [two_node] the cluster; the first line
 //	rm ATTRIBUTES                   begins <rm>, up to a line "end"
-//	protocol 8                      processes that start from now on know no newer version
+//	protocol 9                      processes that start from now on know no newer version
 //	boot a                          a host with its engine alone
 //	start a b | crash a | die a     hosts and processes of rgmanager
 //	freeze a | thaw a | split a | heal | lose a (its engine) | resume a

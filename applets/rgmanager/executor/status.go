@@ -249,9 +249,6 @@ func (rr *reporter) IsGoneOrLeaving(id cluster.NodeID) bool {
 	return !n.Alive() || n.Leaving
 }
 
-// Version returns the version of the protocol that the members have agreed on.
-func (rr *reporter) Version() uint8 { return rr.st.Version }
-
 // FullName returns the name of a service or virtual machine with its type.
 func (rr *reporter) FullName(name string) string { return rr.st.FullName(name) }
 

@@ -64,40 +64,43 @@ func TestUpdate_Watch(t *testing.T) {
 	}
 }
 
-// The nodes are updated one by one to state.TestVersion, and then one goes back. That version halves the first delay
-// after a failed start, and counts the failures in a new field.
+// The nodes are updated one by one, and then one goes back. Only the newer version notes how long a stop has taken.
 func TestUpdate_Rolling(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, 3, `<service name="web" domain="only1"/>`)
-	r.fails["1: start web"] = true
+	r := emptyRig(t, 3, web)
+	r.opt.Newest = state.Oldest
+	r.boot(1, 2, 3)
 	install := func(id cluster.NodeID, newest uint8) {
-		r.ask(1, "disable", "web", 0) // so that only want begins an attempt
 		r.fail(id)
 		r.fence(id)
 		r.opt.Newest = newest
 		r.boot(id)
 	}
-	want := func(when string, version uint8, delay time.Duration) {
-		t.Helper()
+	stop := func() {
 		r.ask(1, "enable", "web", 0)
+		r.ask(1, "disable", "web", 0)
+	}
+	want := func(when string, version uint8, stopSeconds uint32) {
+		t.Helper()
 		for _, p := range r.procs {
-			got := time.Unix(p.st.Records["service:web"].RetryAt, 0).Sub(r.now)
-			if p.st.Version != version || got != delay || p.st.Checksum() != r.proc(1).st.Checksum() {
-				t.Errorf("%s: node %d has version %d and waits %v, want %d and %v, and the checksum of node 1",
-					when, p.self.Node, p.st.Version, got, version, delay)
+			got := p.st.Records["service:web"].StopSeconds
+			if p.st.Version != version || got != stopSeconds || p.st.Checksum() != r.proc(1).st.Checksum() {
+				t.Errorf("%s: node %d has version %d and a stop of %d s, want %d, %d s and the checksum of node 1",
+					when, p.self.Node, p.st.Version, got, version, stopSeconds)
 			}
 		}
 	}
-	const firstPause = 10 * time.Second
-	install(1, state.TestVersion)
-	install(2, state.TestVersion)
-	want("beside an older node", state.Version, firstPause)
-	install(3, state.TestVersion)
-	want("with all updated", state.TestVersion, firstPause/2)
-	install(2, state.TestVersion)
-	want("after the new field came in a snapshot", state.TestVersion, firstPause)
+	install(1, state.Version)
+	install(2, state.Version)
+	stop()
+	want("beside an older node", state.Oldest, 0)
 	install(3, state.Version)
-	want("with one node back", state.Version, firstPause)
-	install(3, state.TestVersion)
-	want("after all have forgotten the new field", state.TestVersion, firstPause/2)
+	stop()
+	want("with all updated", state.Version, 1)
+	install(2, state.Version)
+	want("after the new field came in a snapshot", state.Version, 1)
+	install(3, state.Oldest)
+	want("with one node back", state.Oldest, 0)
+	install(3, state.Version)
+	want("after all have forgotten the new field", state.Version, 0)
 }

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/rgmanager/executor"
-	"github.com/haobox/haobox/applets/rgmanager/state"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
@@ -25,7 +24,10 @@ func (foreigner) Agreed(cluster.Agreement)      {}
 func (foreigner) Sum() uint64                   { return 0 }
 func (foreigner) Differed(all []cluster.Member) {}
 
-// startForeigner runs a rgmanager of an incompatible release on a node, until the engine is closed.
+// release030 knows the versions that release 0.3.0 knows.
+var release030 = foreigner{oldest: 8, newest: 8}
+
+// startForeigner runs a rgmanager of release030 on a node, until the engine is closed.
 func startForeigner(t *testing.T, p *play, id cluster.NodeID) cluster.Engine {
 	t.Helper()
 	e, err := p.sim.Engine(id)
@@ -48,9 +50,34 @@ func startForeigner(t *testing.T, p *play, id cluster.NodeID) cluster.Engine {
 	if group, err = e.Join(executor.Group, event); err != nil {
 		t.Fatal(err)
 	}
-	replica = cluster.NewReplica(foreigner{oldest: state.Version + 1, newest: state.Version + 2}, group.Self())
+	replica = cluster.NewReplica(release030, group.Self())
 	p.sim.Run(time.Second)
 	return e
+}
+
+// TestCore_RefusesRelease030: such a rgmanager is named. It may be running a service, so nobody starts that.
+func TestCore_RefusesRelease030(t *testing.T) {
+	t.Parallel()
+	p := newPlay(t)
+	p.run(`nodes a b c
+rm
+<service name="web"><script name="s" file="/s"/></service>
+end
+boot a
+start b
+start c
+wait 1m`)
+	startForeigner(t, p, 1)
+	p.run("wait 1m\nshow")
+	out := p.out.String()
+	for _, line := range []string{
+		"b | rgmanager on a cannot join: its release does not support protocol version 10; " + cluster.UpdateAdvice,
+		"service:web      -      stopped",
+	} {
+		if !strings.Contains(out, line) {
+			t.Errorf("no %q in\n%s", line, out)
+		}
+	}
 }
 
 // TestCore_OutsideForgets: a node has left in order and come back while this rgmanager was refused. It may be running
@@ -97,7 +124,7 @@ boot a`)
 	if b == nil || b.Core().Ready() {
 		t.Fatalf("it ended, or works\n%s", p.out.String())
 	}
-	for _, line := range []string{"b | The other rgmanagers use protocol version 12, but this one supports 8 to 10",
+	for _, line := range []string{"b | The other rgmanagers use protocol version 8, but this one supports 9 to 10",
 		"b | Service service:db failed, but this rgmanager cannot restart it"} {
 		if n := strings.Count(p.out.String(), line); n != 1 {
 			t.Errorf("%d times %q", n, line)

@@ -78,7 +78,7 @@ type Report struct {
 	// Page is the URL, without a host, of a page that a service without a configured check has served, or "".
 	Page string `cbor:"7,keyasint,omitempty"`
 	// PageOK says that the last accepted answer of Page had a status below 400.
-	PageOK bool `cbor:"8,keyasint,omitempty" since:"9"`
+	PageOK bool `cbor:"8,keyasint,omitempty"`
 	// OnlyErrors is that of the last attempt that has failed.
 	OnlyErrors bool `cbor:"9,keyasint,omitempty" since:"10"`
 	// FailingFor is the time since the first of the failed attempts began. It stays on the node that has made them.

@@ -22,7 +22,7 @@ import (
 	"github.com/haobox/haobox/internal/util/finding"
 )
 
-// Comparison is a question for the inventories of some applications. A node with release 0.3.0 returns none.
+// Comparison is a question for the inventories of some applications.
 type Comparison struct {
 	Requests []inventory.Request `json:"requests"`
 	// Points are the mount points of all services.

@@ -49,7 +49,7 @@ type Attempt struct {
 	Rescored bool `cbor:"9,keyasint,omitempty"`
 	// Revertible says that a health check has caused the present stop. If the stop fails, the owner keeps the service.
 	// Every stop sets it.
-	Revertible bool `cbor:"10,keyasint,omitempty" since:"9"`
+	Revertible bool `cbor:"10,keyasint,omitempty"`
 	// Hung says that the present stop is Revertible, but that the server has ceased to answer at all, so that a
 	// fencing takes nothing from its clients. Every stop sets it.
 	Hung bool `cbor:"11,keyasint,omitempty" since:"10"`

@@ -23,9 +23,6 @@ const (
 	firstBan = int64(api.FailureMemory / time.Second)
 	// maxDoublings limits a ban to 128 hours. Our choice: a repaired node is used again within a week.
 	maxDoublings = 7
-	// doublingVersion is the first version of the protocol in which bans double. All members must decide alike, so
-	// no ban doubles while one of them has an older version.
-	doublingVersion = 9
 )
 
 // Fencing notes that a node was fenced because of a service. The tag "since" names the version of the protocol that
@@ -37,9 +34,9 @@ type Fencing struct {
 	// Again says that it has happened before, so that the service was banned then.
 	Again bool `cbor:"3,keyasint,omitempty"`
 	// Doublings is how often the length of the ban has doubled, up to maxDoublings.
-	Doublings uint8 `cbor:"4,keyasint,omitempty" since:"9"`
+	Doublings uint8 `cbor:"4,keyasint,omitempty"`
 	// Held says that the service has held there after the ban.
-	Held bool `cbor:"5,keyasint,omitempty" since:"9"`
+	Held bool `cbor:"5,keyasint,omitempty"`
 }
 
 // length returns for how many seconds the fencing counts, which is also the length of its ban.
@@ -66,7 +63,7 @@ func (r *Record) NoteFencing(ev Event) time.Duration {
 		switch {
 		case f.Node != r.Owner:
 			continue
-		case ev.Version >= doublingVersion && f.onProbation(ev.Now):
+		case f.onProbation(ev.Now):
 			next.Again, next.Doublings = true, min(f.Doublings, maxDoublings-1)+1
 		case f.counts(ev.Now):
 			next.Again = true
@@ -82,9 +79,9 @@ func (r *Record) NoteFencing(ev Event) time.Duration {
 
 // heldAfterFencing notes that the service has held on its owner. A single fencing there is forgotten. One that has led
 // to a ban is kept, because the node is still on probation.
-func (r *Record) heldAfterFencing(ev Event) {
+func (r *Record) heldAfterFencing() {
 	i := slices.IndexFunc(r.Fencings, func(f Fencing) bool { return f.Node == r.Owner && f.Again })
-	if i < 0 || ev.Version < doublingVersion {
+	if i < 0 {
 		r.forgetFencing(r.Owner)
 		return
 	}

@@ -52,7 +52,7 @@ type FailureHistory struct {
 	// time nor a boot ends that. They affect no placement, but forecasts assume that a start there may fail.
 	Suspects []cluster.NodeID `cbor:"6,keyasint,omitempty"`
 	// Blame is about the latest outage.
-	Blame Blame `cbor:"7,keyasint,omitempty" since:"9"`
+	Blame Blame `cbor:"7,keyasint,omitempty"`
 }
 
 // Blame tells failures that are the fault of a node from those that any node would have had. For example, a service
@@ -67,10 +67,6 @@ type Blame struct {
 	// outage.
 	EndedAt int64 `cbor:"3,keyasint,omitempty"`
 }
-
-// blameVersion is the first version of the protocol that has Blame. All members must decide alike, so it stays zero
-// while one of them has an older version.
-const blameVersion = 9
 
 // relapseTime is for how many seconds a service must work before its outage is over. It is state.HoldTime.
 const relapseTime = 20
@@ -92,12 +88,10 @@ func withNode(set []cluster.NodeID, id cluster.NodeID) []cluster.NodeID {
 
 // suspect adds the owner to Suspects. It continues the present outage, or begins a new one.
 func (r *Record) suspect(ev Event) {
-	if ev.Version >= blameVersion {
-		r.Blame.expire(ev.Now)
-		r.Blame.EndedAt = 0
-		if !slices.Contains(r.Suspects, r.Owner) {
-			r.Blame.Suspects = withNode(r.Blame.Suspects, r.Owner)
-		}
+	r.Blame.expire(ev.Now)
+	r.Blame.EndedAt = 0
+	if !slices.Contains(r.Suspects, r.Owner) {
+		r.Blame.Suspects = withNode(r.Blame.Suspects, r.Owner)
 	}
 	r.Suspects = withNode(r.Suspects, r.Owner)
 }
@@ -105,9 +99,7 @@ func (r *Record) suspect(ev Event) {
 // blame adds the owner to Suspects, and to the nodes on which a failure was counted in this outage.
 func (r *Record) blame(ev Event) {
 	r.suspect(ev)
-	if ev.Version >= blameVersion {
-		r.Blame.FailedOn = withNode(r.Blame.FailedOn, r.Owner)
-	}
+	r.Blame.FailedOn = withNode(r.Blame.FailedOn, r.Owner)
 }
 
 // EndOutage notes that the service works on its owner. If the service has failed on this node too, the suspects of
@@ -275,7 +267,7 @@ func (r *Record) CountFailedCheck(ev Event, culprit string, size uint16) {
 func (r *Record) MarkHeld(ev Event) {
 	if !r.Lack.Retried {
 		r.ClearFailures()
-		r.heldAfterFencing(ev)
+		r.heldAfterFencing()
 		if !r.HealthCheck.unproven() {
 			r.Trust(r.Owner)
 			r.HealthCheck.Disrupted = false
@@ -284,9 +276,6 @@ func (r *Record) MarkHeld(ev Event) {
 		x.Resources, x.Streak = nil, 0
 	}
 }
-
-// CountFailedAttempt counts an attempt in which no node could start the service.
-func (r *Record) CountFailedAttempt() { r.FailedAttempts++ }
 
 // NoteReason keeps an agent's words about the last failure.
 func (r *Record) NoteReason(text string) { r.FailureReason = text }

@@ -72,10 +72,9 @@ func TestFailures_AwaitsProof(t *testing.T) {
 	expect("false", fencedAt(1), moved)
 	expect("false", startFails, lacksSubtree)
 	expect("true", crashes("a"), lacksSubtree)
-	disrupted := func(r *Record) { r.Disrupt(eventOf(9, 0)) }
+	disrupted := (*Record).Disrupt
 	expect("true", disrupted)
 	expect("false", disrupted, awaited) // Only its health check can end the disruption.
-	expect("false", func(r *Record) { r.Disrupt(eventOf(8, 0)) })
 }
 
 func TestFailures_Repeats(t *testing.T) {
@@ -112,7 +111,7 @@ func TestFailures_LengthOfTheNextBan(t *testing.T) {
 	t.Parallel()
 	const begin, hour = 10000, 3600
 	banned := story(fencedAt(begin-1), fencedAt(begin))
-	holds := func(version uint8) healthStep { return func(r *Record) { r.MarkHeld(eventOf(version, 0)) } }
+	holds := func(r *Record) { r.MarkHeld(eventAt(0)) }
 	back := func(r *Record) { r.Adopt(unseen, n1) }
 	for _, tc := range []struct {
 		name   string
@@ -120,15 +119,14 @@ func TestFailures_LengthOfTheNextBan(t *testing.T) {
 		at     int64
 		want   time.Duration
 	}{
-		{"one fencing is forgotten when the service holds", story(fencedAt(begin), holds(9)), begin + 1, 0},
-		{"a ban is not", story(banned, holds(9)), begin + 2*hour - 1, 2 * time.Hour},
-		{"until it has been over for as long as it lasted", story(banned, holds(9)), begin + 2*hour, 0},
-		{"holding elsewhere proves nothing", story(banned, moved, holds(9), back), begin + 2*hour, 2 * time.Hour},
-		{"version 8 forgets a ban when the service holds", story(banned, holds(8)), begin + 1, 0},
+		{"one fencing is forgotten when the service holds", story(fencedAt(begin), holds), begin + 1, 0},
+		{"a ban is not", story(banned, holds), begin + 2*hour - 1, 2 * time.Hour},
+		{"until it has been over for as long as it lasted", story(banned, holds), begin + 2*hour, 0},
+		{"holding elsewhere proves nothing", story(banned, moved, holds, back), begin + 2*hour, 2 * time.Hour},
 	} {
 		r := running()
 		tc.before(r)
-		if got := r.NoteFencing(eventOf(9, tc.at)); got != tc.want {
+		if got := r.NoteFencing(eventAt(tc.at)); got != tc.want {
 			t.Errorf("%s: the ban lasts %v, want %v", tc.name, got, tc.want)
 		}
 	}
@@ -157,11 +155,11 @@ func TestFailures_Blame(t *testing.T) {
 		return func(r *Record) { r.Adopt(unseen, m); then(r) }
 	}
 	failsOn := func(m cluster.Member, now int64) healthStep {
-		return on(m, func(r *Record) { r.CountFailedStart(eventOf(9, now), WholeService) })
+		return on(m, func(r *Record) { r.CountFailedStart(eventAt(now), WholeService) })
 	}
-	worksOn2 := func(now int64) healthStep { return on(n2, passesAt(9, now)) }
+	worksOn2 := func(now int64) healthStep { return on(n2, passesAt(now)) }
 	neverServes := story(awaited, func(r *Record) {
-		r.NoteHealthReport(eventOf(9, 100), healthcheck.Report{State: api.HealthFailing})
+		r.NoteHealthReport(eventAt(100), healthcheck.Report{State: api.HealthFailing})
 	})
 	failover := story(failsOn(n1, 100), worksOn2(110))
 	for _, tc := range []struct {
@@ -177,7 +175,7 @@ func TestFailures_Blame(t *testing.T) {
 		{"it fails on the next node too, and then works there",
 			story(failsOn(n1, 100), failsOn(n2, 200), worksOn2(210)),
 			nil, Blame{FailedOn: nodes{1, 2}, Suspects: nodes{1, 2}, EndedAt: 210}},
-		{"its start stalls on the next node", story(failsOn(n1, 100), on(n2, story(startsAt(100), passesAt(9, 200)))),
+		{"its start stalls on the next node", story(failsOn(n1, 100), on(n2, story(startsAt(100), passesAt(200)))),
 			nil, Blame{FailedOn: nodes{1}, Suspects: nodes{1}, EndedAt: 200}},
 		{"a relapse continues the outage", story(failover, failsOn(n2, 110+relapseTime-1)),
 			nodes{1, 2}, Blame{FailedOn: nodes{1, 2}, Suspects: nodes{1, 2}}},
@@ -190,8 +188,6 @@ func TestFailures_Blame(t *testing.T) {
 			nodes{1}, Blame{FailedOn: nodes{1, 2}, Suspects: nodes{2}, EndedAt: 210}},
 		{"an outage without a new suspect ends too", story(failover, failsOn(n1, 200), worksOn2(210)),
 			nodes{1}, Blame{FailedOn: nodes{1}, EndedAt: 210}},
-		{"version 8 clears only the node where it works", story(startFails, on(n2, startFails), passesAt(8, 110)),
-			nodes{1}, Blame{}},
 	} {
 		r := running()
 		tc.story(r)

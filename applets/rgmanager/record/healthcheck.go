@@ -22,10 +22,6 @@ import (
 //
 // "defer r.publish(ev, r.Service, r.Host())" takes the values from before a method, and reports any change afterwards.
 
-// backOffVersion is the first version of the protocol that has the back-off between recoveries, SlowStart and
-// Disrupted. All members must decide alike, so those fields stay zero while one of them has an older version.
-const backOffVersion = 9
-
 // HealthCheck is what the cluster knows about whether a service serves.
 type HealthCheck struct {
 	// Series grows whenever all earlier results become void: with each new state or owner, a restart of subtrees and a
@@ -53,13 +49,13 @@ type HealthCheck struct {
 	Recovery HealthRecovery `cbor:"10,keyasint,omitempty"`
 	// SlowStart is how many seconds the last start took, if it was given up, or has stalled in a recovery. Otherwise
 	// it is 0.
-	SlowStart uint32 `cbor:"12,keyasint,omitempty" since:"9"`
+	SlowStart uint32 `cbor:"12,keyasint,omitempty"`
 	// Disrupted says that the service was stopped for a health check, its own or that of a service that it needs, and
 	// has not worked since. What fails meanwhile may be a consequence of that stop.
-	Disrupted bool `cbor:"13,keyasint,omitempty" since:"9"`
+	Disrupted bool `cbor:"13,keyasint,omitempty"`
 	// StopRetryAt is set if such a stop has failed, so that the owner has kept the service. Until that time, in Unix
 	// seconds, neither a failed resource nor a missing dependency stops it again. Any stop clears it.
-	StopRetryAt int64 `cbor:"14,keyasint,omitempty" since:"9"`
+	StopRetryAt int64 `cbor:"14,keyasint,omitempty"`
 	// CannotStop says that such a stop has failed, and that the service has neither passed nor left its owner since.
 	CannotStop bool `cbor:"15,keyasint,omitempty" since:"10"`
 }
@@ -100,11 +96,12 @@ type HealthRecovery struct {
 	// or the last one counts as having worked.
 	ReviewAt int64 `cbor:"6,keyasint,omitempty"`
 	// Count says how many recoveries have begun. It returns to 0 after api.FailureMemory without a failure.
-	Count uint8 `cbor:"8,keyasint,omitempty" since:"9"`
+	Count uint8 `cbor:"8,keyasint,omitempty"`
 	// BackOffUntil is when the next recovery may begin, in Unix seconds. It is 0 before the first, and during one.
-	BackOffUntil int64 `cbor:"9,keyasint,omitempty" since:"9"`
+	BackOffUntil int64 `cbor:"9,keyasint,omitempty"`
 
-	// Only version 8 of the protocol uses these; see rounds.go.
+	// Nothing is decided on these. A state that began under release 0.3.0 may still have them, and they count in its
+	// checksum, so they must travel for as long as version 9 of the protocol is supported.
 	Helped bool  `cbor:"3,keyasint,omitempty"`
 	Rounds uint8 `cbor:"5,keyasint,omitempty"`
 	Passed bool  `cbor:"7,keyasint,omitempty"`
@@ -202,9 +199,6 @@ func (r *Record) NoteHealthReport(ev Event, report healthcheck.Report) {
 func (r *Record) notePass(ev Event) {
 	h := &r.HealthCheck
 	r.EndOutage(ev, h.startHasStalled(ev.Now))
-	if ev.Version < backOffVersion {
-		h.notePassInRound()
-	}
 	// The back-off starts over whenever a failure ends, even by itself. So a short stall that keeps returning causes
 	// no further restarts.
 	if h.Recovery.Active {
@@ -213,7 +207,7 @@ func (r *Record) notePass(ev Event) {
 	stalledInRecovery := h.Recovery.Active && h.startHasStalled(ev.Now)
 	switch took := uint32(max(ev.Now-h.StartedAt, 0)); {
 	// StartSeconds keeps the time of a normal start, so that the next stalled start is recognized too.
-	case ev.Version >= backOffVersion && stalledInRecovery:
+	case stalledInRecovery:
 		h.SlowStart = took
 	case h.StartedAt != 0:
 		h.StartSeconds, h.SlowStart = took, 0
@@ -263,7 +257,7 @@ func (r *Record) CountFailedHealthCheck(ev Event) {
 	r.blame(ev)
 	h := &r.HealthCheck
 	startGivenUp := h.StartedAt != 0 && !h.Report.Inconclusive
-	if ev.Version >= backOffVersion && startGivenUp {
+	if startGivenUp {
 		h.SlowStart = uint32(max(ev.Now-h.StartedAt, 0))
 	}
 	h.Recovery.Active, h.StartedAt = true, 0
@@ -314,18 +308,12 @@ func (r *Record) TryRemedyOn(id cluster.NodeID) bool {
 func (r *Record) ExhaustRemedies(ev Event) {
 	x := &r.HealthCheck.Recovery
 	x.ExhaustedAt = ev.Now
-	if ev.Version >= backOffVersion {
-		x.BackOffUntil = ev.Now + slices.Max(backOffs)
-	}
+	x.BackOffUntil = ev.Now + slices.Max(backOffs)
 }
 
 // Disrupt notes that a health check has caused the stop which has just begun. If that stop fails, the owner keeps the
 // service and starts it again (RevertStop).
-func (r *Record) Disrupt(ev Event) {
-	if ev.Version >= backOffVersion {
-		r.HealthCheck.Disrupted, r.Revertible = true, true
-	}
-}
+func (r *Record) Disrupt() { r.HealthCheck.Disrupted, r.Revertible = true, true }
 
 // NoteHung follows Disrupt if the server has served on its owner, and no longer answers at all.
 func (r *Record) NoteHung(ev Event) { r.Hung = ev.Version >= GiveUpVersion }

@@ -2,7 +2,6 @@ package record
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"testing"
 
@@ -15,11 +14,6 @@ type healthStep = func(*Record)
 
 func eventAt(now int64) Event { return Event{Now: now, Changed: unseen.Changed} }
 
-// eventOf returns an event under a version of the protocol.
-func eventOf(version uint8, now int64) Event {
-	return Event{Now: now, Version: version, Changed: unseen.Changed}
-}
-
 // story returns the step that takes some others in turn.
 func story(steps ...healthStep) healthStep {
 	return func(r *Record) {
@@ -31,9 +25,9 @@ func story(steps ...healthStep) healthStep {
 
 func startsAt(now int64) healthStep { return func(r *Record) { r.AwaitHealth(now, UnprovenStart{}) } }
 
-func passesAt(version uint8, now int64) healthStep {
+func passesAt(now int64) healthStep {
 	return func(r *Record) {
-		r.NoteHealthReport(eventOf(version, now), healthcheck.Report{State: api.HealthPassing})
+		r.NoteHealthReport(eventAt(now), healthcheck.Report{State: api.HealthPassing})
 	}
 }
 
@@ -109,15 +103,12 @@ func TestHealth_Remedies(t *testing.T) {
 	is := func(x HealthRecovery) string { return fmt.Sprintf("%+v", x) }
 	both, begun := []cluster.NodeID{1, 2}, (*Record).BeginHealthRecovery
 	exhausted := func(r *Record) { r.ExhaustRemedies(eventAt(7)); r.ReviewHealthLater(8) }
-	next := func(r *Record) { exhausted(r); r.BeginRoundIfDue(math.MaxInt32) }
 	crash := func(early int64) healthStep {
 		return func(r *Record) { r.CountFailure(eventAt(30 + int64(api.FailureMemory.Seconds()) - early)) }
 	}
-	expect(is(HealthRecovery{Tried: both, ExhaustedAt: 7, ReviewAt: 8}), tried, tried, exhausted, fails)
-	expect(is(HealthRecovery{}), counted, exhausted, passes)
-	expect(is(HealthRecovery{Tried: both, Helped: true, Passed: true}), counted, tried, awaited, passes)
-	expect(is(HealthRecovery{Active: true, ReviewAt: 8, Rounds: 2}), counted, tried, next, next)
-	expect(is(HealthRecovery{ReviewAt: 8, Rounds: 255}), slices.Repeat([]healthStep{next}, 256)...)
+	expect(is(HealthRecovery{Tried: both, ExhaustedAt: 7, ReviewAt: 8, BackOffUntil: 7 + 480}),
+		tried, tried, exhausted, fails)
+	expect(is(HealthRecovery{BackOffUntil: 7 + 480}), counted, exhausted, passes)
 	expect(is(HealthRecovery{Count: 255}), slices.Repeat([]healthStep{begun}, 256)...)
 	expect(is(HealthRecovery{Count: 1, BackOffUntil: 20 + 30}), counted, begun, passes, (*Record).ForgetRemedies)
 	expect(is(HealthRecovery{Count: 4, BackOffUntil: 20 + 480}), counted, begun, begun, begun, begun, passes)
@@ -126,9 +117,9 @@ func TestHealth_Remedies(t *testing.T) {
 	expect(is(HealthRecovery{Active: true, Tried: both}), counted, tried, crash(0))
 	expect(is(HealthRecovery{Tried: both}), counted, passes, tried, crash(1))
 	expect(is(HealthRecovery{}), counted, passes, tried, crash(0))
-	expect(is(HealthRecovery{Tried: both}), counted, tried, awaited, passesAt(9, 20))
+	expect(is(HealthRecovery{Tried: both}), counted, tried, awaited, passesAt(20))
 	expect(is(HealthRecovery{ExhaustedAt: 7, BackOffUntil: 7 + 480}),
-		func(r *Record) { r.ExhaustRemedies(eventOf(9, 7)) })
+		func(r *Record) { r.ExhaustRemedies(eventAt(7)) })
 	expect(is(HealthRecovery{}), counted, begun, passes, (*Record).EndBackOff)
 	expect(is(HealthRecovery{}), counted, begun, tried, func(r *Record) { r.NoteChanged(unseen, 1, 2) })
 }
@@ -150,32 +141,10 @@ func TestHealth_FailuresAreForgotten(t *testing.T) {
 	}
 }
 
-// In version 8, a restart that has helped is repeated soon, but only for a server that has fallen silent again.
-func TestHealth_PauseAfterARoundThatHasHelped(t *testing.T) {
-	t.Parallel()
-	for _, tc := range []struct {
-		name    string
-		relapse healthStep
-		pause   int64
-	}{{"it is silent", fails, 10}, {"it answers with errors", rejects, 60}} {
-		r := running()
-		story(counted, tried, awaited, passes, tc.relapse)(r)
-		r.ExhaustRemedies(eventOf(8, 100))
-		for rounds, now := range []int64{100 + tc.pause - 1, 100 + tc.pause} {
-			r.BeginRoundIfDue(now)
-			if got := r.HealthCheck.Recovery.Rounds; int(got) != rounds {
-				t.Errorf("%s: %d new rounds at %d, want %d", tc.name, got, now, rounds)
-			}
-		}
-	}
-}
-
 // The first start has taken 10 s. A start that was given up or has stalled is remembered apart from that.
 func TestHealth_LengthOfAStart(t *testing.T) {
 	t.Parallel()
-	givenUp := func(version uint8) healthStep {
-		return func(r *Record) { r.CountFailedHealthCheck(eventOf(version, 1030)) }
-	}
+	givenUp := func(r *Record) { r.CountFailedHealthCheck(eventAt(1030)) }
 	unanswerable := reported(1030, healthcheck.Report{State: api.HealthFailing, Inconclusive: true})
 	restarts := startsAt(1000)
 	for _, tc := range []struct {
@@ -183,20 +152,18 @@ func TestHealth_LengthOfAStart(t *testing.T) {
 		story        healthStep
 		normal, slow uint32
 	}{
-		{"a pass without a start", passesAt(9, 1023), 10, 0},
-		{"the same after a failure", story(counted, passesAt(9, 1023)), 10, 0},
-		{"a slower start", story(restarts, passesAt(9, 1023)), 23, 0},
-		{"one in a recovery", story(counted, restarts, passesAt(9, 1022)), 22, 0},
-		{"one that stalls in a recovery", story(counted, restarts, passesAt(9, 1023)), 10, 23},
-		{"the same in version 8", story(counted, restarts, passesAt(8, 1023)), 23, 0},
-		{"one that is given up", story(restarts, givenUp(9)), 10, 30},
-		{"the same in version 8", story(restarts, givenUp(8)), 10, 0},
-		{"one whose check could not be run", story(restarts, unanswerable, givenUp(9)), 10, 0},
-		{"a failure without a start", givenUp(9), 10, 0},
-		{"a normal start after a slow one", story(restarts, givenUp(9), startsAt(2000), passesAt(9, 2011)), 11, 0},
+		{"a pass without a start", passesAt(1023), 10, 0},
+		{"the same after a failure", story(counted, passesAt(1023)), 10, 0},
+		{"a slower start", story(restarts, passesAt(1023)), 23, 0},
+		{"one in a recovery", story(counted, restarts, passesAt(1022)), 22, 0},
+		{"one that stalls in a recovery", story(counted, restarts, passesAt(1023)), 10, 23},
+		{"one that is given up", story(restarts, givenUp), 10, 30},
+		{"one whose check could not be run", story(restarts, unanswerable, givenUp), 10, 0},
+		{"a failure without a start", givenUp, 10, 0},
+		{"a normal start after a slow one", story(restarts, givenUp, startsAt(2000), passesAt(2011)), 11, 0},
 	} {
 		r := running()
-		story(startsAt(100), passesAt(9, 110), tc.story)(r)
+		story(startsAt(100), passesAt(110), tc.story)(r)
 		if h := r.HealthCheck; h.StartSeconds != tc.normal || h.SlowStart != tc.slow {
 			t.Errorf("%s: a normal start takes %d s and a slow one %d s, want %d and %d",
 				tc.name, h.StartSeconds, h.SlowStart, tc.normal, tc.slow)

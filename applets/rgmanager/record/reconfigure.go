@@ -54,15 +54,9 @@ func (r *Record) Reconfigure(retryAt int64, newRules bool) {
 	}
 }
 
-// keepsNodeSince is the first version of the members' protocol that has Record.KeepsNode. While they use an older one,
-// the field must stay false, so that all of them make the same decisions.
-const keepsNodeSince = 9
-
 // NoteStopForChange notes that the service stops, or has stopped, only so that it gets its new configuration. It then
 // starts on the same node again (KeepsNode), unless that configuration has changed its placement rules (NewRules).
-func (r *Record) NoteStopForChange(ev Event) {
-	r.KeepsNode = ev.Version >= keepsNodeSince && !r.NewRules
-}
+func (r *Record) NoteStopForChange() { r.KeepsNode = !r.NewRules }
 
 // ReconsiderFailback has the service move to a better node, if there is one when the members have the configuration.
 // That includes the nodes that PassOver has ruled out.

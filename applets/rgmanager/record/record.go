@@ -131,18 +131,18 @@ type Record struct {
 	PendingFailback cluster.NodeID `cbor:"21,keyasint,omitempty"`
 	// PassedOver are the nodes that the service's placement conditions preferred when a person or a failure put it
 	// elsewhere. It does not move there until those conditions change. A start clears it.
-	PassedOver []Preference `cbor:"45,keyasint,omitempty" since:"9"`
+	PassedOver []Preference `cbor:"45,keyasint,omitempty"`
 	// Reevaluate says that the placement of the service is to be looked at again. It is zero once all members have the
 	// configuration and the service has no task. A start clears it.
-	Reevaluate Reevaluation `cbor:"46,keyasint,omitempty" since:"9"`
+	Reevaluate Reevaluation `cbor:"46,keyasint,omitempty"`
 	// NewRules says that the last configuration that concerned the service has changed its placement rules.
-	NewRules bool `cbor:"47,keyasint,omitempty" since:"9"`
+	NewRules bool `cbor:"47,keyasint,omitempty"`
 	// KeepsNode says that a change has stopped the service without changing those rules, so that it starts again on
 	// LastOwner. It ends when the service has started.
-	KeepsNode bool `cbor:"48,keyasint,omitempty" since:"9"`
+	KeepsNode bool `cbor:"48,keyasint,omitempty"`
 	// FailedPrimary is the node on which a service that promotes an instance was started and has failed, or 0. It is
 	// kept only while the recovery from that failure goes on there without a break. Any further stop clears it.
-	FailedPrimary cluster.NodeID `cbor:"49,keyasint,omitempty" since:"9"`
+	FailedPrimary cluster.NodeID `cbor:"49,keyasint,omitempty"`
 	// StoppedByHand says that a person has stopped the service. Changes of other services do not start it.
 	StoppedByHand bool `cbor:"22,keyasint,omitempty"`
 	// Displacing says that a weaker exclusive service was told to stop for this one, which has not started since.
@@ -184,9 +184,6 @@ type Record struct {
 	// They are 0 until there was one. Nothing is decided on them.
 	StopSeconds  uint32 `cbor:"71,keyasint,omitempty" since:"10"`
 	StartSeconds uint32 `cbor:"72,keyasint,omitempty" since:"10"`
-
-	// FailedAttempts exists only in state.TestVersion. In every other version it is 0.
-	FailedAttempts uint32 `cbor:"255,keyasint,omitempty" since:"11"`
 
 	// policyIndex is where FindPolicy last found the service in the policy. It is a hint, and is not replicated.
 	policyIndex int `cbor:"-"`

@@ -217,15 +217,8 @@ func (r *Record) BeginRecovery(ev Event, next AfterStop, policy string) {
 	r.assign(ev, TaskStop)
 }
 
-// failedPrimarySince is the first version of the members' protocol that has Record.FailedPrimary.
-const failedPrimarySince = 9
-
 // NoteFailedPrimary notes that the stop which has just begun follows a failure of the primary on the owner.
-func (r *Record) NoteFailedPrimary(ev Event) {
-	if ev.Version >= failedPrimarySince {
-		r.FailedPrimary = r.Owner
-	}
-}
+func (r *Record) NoteFailedPrimary() { r.FailedPrimary = r.Owner }
 
 // ForgetFailedPrimary makes the next promotion an ordinary one, even if it is on the node of the last.
 func (r *Record) ForgetFailedPrimary() { r.FailedPrimary = 0 }

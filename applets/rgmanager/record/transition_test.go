@@ -199,7 +199,7 @@ func TestTransitions_Details(t *testing.T) {
 			return !r.Reevaluate.Failback && !r.IsPassedOver(2)
 		},
 		"a change ties a service to its node only until it has started": func(r *Record) bool {
-			r.NoteStopForChange(eventOf(9, 0))
+			r.NoteStopForChange()
 			r.MarkStarted(unseen)
 			return !r.KeepsNode
 		},

@@ -303,9 +303,6 @@ func (h *daemonHost) confirmInactive(ctx context.Context, in api.ConfirmInactive
 	return api.Answer{Code: a.Result, Text: a.Result.String(), Reason: a.Reason}, err
 }
 
-// temporaryStandbyVersion is the first version of the protocol that has state.Standby.Temporary.
-const temporaryStandbyVersion = 9
-
 // standby takes a node out of service, or back.
 func (h *daemonHost) standby(ctx context.Context, in api.Standby) (api.Answer, error) {
 	var req state.Request = state.EndStandby{Node: in.Node}
@@ -313,15 +310,6 @@ func (h *daemonHost) standby(ctx context.Context, in api.Standby) (api.Answer, e
 		req = state.Standby{Node: in.Node, Temporary: in.Temporary}
 	}
 	if in.Temporary {
-		var version uint8
-		if err := h.whenManaging(ctx, func() error { version = h.Core().Version(); return nil }); err != nil {
-			return api.Answer{}, err
-		}
-		// An older daemon refuses the unknown field with the same status, so the client sees one kind of refusal.
-		if version < temporaryStandbyVersion {
-			return api.Answer{}, unixhttp.Refuse(http.StatusBadRequest,
-				errors.New("a member has an older release of haobox"))
-		}
 		return h.submitForAnswer(ctx, req)
 	}
 	return h.submitAndSave(ctx, req, h.nodeName(in.Node))

@@ -24,15 +24,6 @@ import (
 // independent subtrees that it runs without; Lack.Retried says that one of them is to be started again. s.out collects
 // the effects, which are what the nodes have to do after the message.
 
-// These are the first versions of the protocol with a behavior. All members must decide alike, so the old behavior
-// stays for as long as one of them knows only an older version.
-const (
-	// selectiveLoadVersion reconsiders only the services that have waited for a configuration, once it is loaded.
-	selectiveLoadVersion = 9
-	// isolatedStopVersion settles only the service itself after a request to stop it.
-	isolatedStopVersion = 9
-)
-
 // Apply changes the state by a message of the member from, which has arrived in view. It returns the message; what is
 // left to do is in TakeEffects. Bytes that cannot be decoded change nothing, and give an error as in Decode.
 func (s *State) Apply(from cluster.Member, view cluster.View, b []byte) (Message, error) {
@@ -193,11 +184,7 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 		return
 	}
 	s.cause = fmt.Sprintf(api.ConfigCause+" on %s", m.Version, n.Name)
-	if s.Version >= selectiveLoadVersion {
-		s.evaluator.configLoaded()
-	} else {
-		s.evaluator.placeServices(n.ID, mayTakeServices)
-	}
+	s.evaluator.configLoaded()
 }
 
 // applyValidated records in the history why a node has refused a service.
@@ -309,7 +296,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	case ReportChanged: // The service needs a restart for its new configuration.
 		if s.mayActOn(r) {
 			s.cause = "its configuration changed"
-			r.NoteStopForChange(s.event())
+			r.NoteStopForChange()
 			s.lifecycle.stop(r, record.AfterStopEvaluate)
 		}
 	}
@@ -319,7 +306,7 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 // sends one such request for each service.
 func (s *State) isolateStop(q Request) {
 	stop, isStop := q.(Stop)
-	if !isStop || s.Version < isolatedStopVersion {
+	if !isStop {
 		return
 	}
 	if r := s.Records[stop.Service]; r != nil && s.isolated(r) {

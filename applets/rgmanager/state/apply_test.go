@@ -117,7 +117,6 @@ func TestApply_WhoIsAffected(t *testing.T) {
 		{"it is being refreshed", story(isUndecided, held), all},
 		{"a stop", stop, onlyWeb},
 		{"of a service that another one needs", story(another("app", 2, needsWeb), stop), all},
-		{"beside members of version 8", story(func(w *world) { w.st.Version = 8 }, stop), all},
 		{"a stop of no service", func(w *world) { w.request(Stop{Service: "service:none"}) }, all},
 		{"a move", func(w *world) { w.ask("relocate", 2) }, all},
 		{"a heartbeat", sends(3, HeartbeatMsg{}), affected{none: true}},

@@ -111,9 +111,9 @@ func (ev *evaluator) stopForPrerequisite(r *Record) {
 	ev.addDecision(Decision{Service: r.Name, From: r.State, To: api.ServiceStopping, Why: ev.cause})
 	ev.lifecycle.stop(r, record.AfterStopEvaluate)
 	if len(p.Roles) > 0 && ev.constraints.restartingBelow(r) != nil { // The check of its instance has failed.
-		r.NoteFailedPrimary(ev.event())
+		r.NoteFailedPrimary()
 	}
 	if forCheck {
-		r.Disrupt(ev.event())
+		r.Disrupt()
 	}
 }

@@ -35,7 +35,7 @@ func TestMessages_AllFields(t *testing.T) {
 		New: allMessages,
 		RoundTrip: func(sent []Message) (got []Message, err error) {
 			for _, m := range sent {
-				back, _, err := New(TestVersion).Decode(m.Encode(Stamp{Version: TestVersion}))
+				back, _, err := New(Version).Decode(m.Encode(Stamp{Version: Version}))
 				if err != nil {
 					return nil, err
 				}
@@ -59,11 +59,11 @@ func TestMessages_AllFields(t *testing.T) {
 func TestSnapshot_AllFields(t *testing.T) {
 	t.Parallel()
 	fieldtest.Check(t, fieldtest.Codec[*State]{
-		New:       func() *State { return New(TestVersion) },
-		RoundTrip: func(s *State) (*State, error) { return Restore(s.Snapshot(), TestVersion) },
+		New:       func() *State { return New(Version) },
+		RoundTrip: func(s *State) (*State, error) { return Restore(s.Snapshot(), Version) },
 		Values:    []any{api.ServiceStarted, Enable{}},
 		Adjust: func(s *State) {
-			s.Version = TestVersion
+			s.Version = Version
 			for _, r := range s.Records {
 				s.Records = map[string]*Record{r.Name: r}
 			}

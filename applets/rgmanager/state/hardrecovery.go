@@ -125,15 +125,12 @@ func (lc *lifecycle) fenceOwner(r *Record) {
 	lc.replyToRequester(r, api.ResultFail)
 }
 
-// banRetryVersion is the first version of the protocol in which the end of a ban starts a service.
-const banRetryVersion = 9
-
 // retryAfterBan schedules a retry for the end of the earliest ban of a service that has found no node, unless a retry
 // is due before then. A service is banned from a node that it has had fenced repeatedly.
 func (lc *lifecycle) retryAfterBan(r *Record) {
 	const anyNode = 0
 	end := r.BanEnd(anyNode, lc.now)
-	if lc.Version < banRetryVersion || end == 0 {
+	if end == 0 {
 		return
 	}
 	if r.RetryAt <= lc.now || r.RetryAt > end {

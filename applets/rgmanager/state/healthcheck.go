@@ -42,7 +42,7 @@ type HealthPolicy struct {
 	// TuningSum is a checksum of the tuningAttributes, which Sum leaves out.
 	TuningSum uint32 `cbor:"6,keyasint,omitempty"`
 	// Liveness says that a failing check leads to a recovery even if the server answers.
-	Liveness bool `cbor:"7,keyasint,omitempty" since:"9"`
+	Liveness bool `cbor:"7,keyasint,omitempty"`
 }
 
 // tuningAttributes are those of a check that change neither its question nor the right answer.

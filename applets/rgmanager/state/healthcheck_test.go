@@ -300,7 +300,6 @@ func TestHealthCheck_WhatAStartProves(t *testing.T) {
 		{"with known ports", story(listens, restart), learned{suspects: nodeIDs{1}, relearn: true}},
 		{"that are ignored", story(listens, func(w *world) { w.pol().Health.IgnoreSockets = true }, restart),
 			learned{relearn: true}},
-		{"in version 8", story(oldRelease, listens, restart), learned{relearn: true}},
 	})
 }
 

@@ -33,15 +33,8 @@ import (
 // become usable. Our choice.
 const reviewEvery = 10
 
-// These are the first versions of the protocol with a behavior. Members must decide alike during an update.
-const (
-	// reportOnlyVersion does not restart a server that answers with errors, unless its check is a liveness check.
-	reportOnlyVersion = 9
-	// backOffVersion has the back-off. Before it, all remedies are tried again at intervals, called rounds.
-	backOffVersion = 9
-	// tryElsewhereVersion moves a server that answers only with errors.
-	tryElsewhereVersion = 10
-)
+// tryElsewhereVersion is the first version of the protocol that moves a server that answers only with errors.
+const tryElsewhereVersion = 10
 
 // errorsTolerated is for how many seconds a server may answer only with errors before another node is tried. Our
 // choice: it outlasts the restart or the failover of a database that the server needs.
@@ -103,13 +96,13 @@ func (hc *HealthChecks) tryElsewhereOnce(r *Record) {
 	if next := hc.nextRemedyNode(r); next != 0 {
 		r.BeginHealthRecovery()
 		hc.moveForCheck(r, next)
-		r.Disrupt(hc.event())
+		r.Disrupt()
 	}
 }
 
 // onlyReports reports whether a failing check is no reason for a restart, because the server answers.
 func (hc *HealthChecks) onlyReports(r *Record) bool {
-	return hc.Version >= reportOnlyVersion && r.HealthCheck.Report.Rejected && !hc.PolicyOf(r).Health.Liveness
+	return r.HealthCheck.Report.Rejected && !hc.PolicyOf(r).Health.Liveness
 }
 
 // mayRecover reports whether the way in which a check fails calls for a recovery, and whether the policy allows one.
@@ -137,8 +130,6 @@ func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 	x := &r.HealthCheck.Recovery
 	isRepeat := false
 	switch {
-	case hc.Version < backOffVersion:
-		r.BeginRoundIfDue(hc.now)
 	case hc.now < x.BackOffUntil:
 		r.ReviewHealthLater(min(x.ReviewAt, x.BackOffUntil))
 		// After all remedies were exhausted, a node that has become usable since is tried even during the back-off.
@@ -159,7 +150,7 @@ func (hc *HealthChecks) recoverFromFailingCheck(r *Record) {
 	}
 	switch {
 	case tried:
-		r.Disrupt(hc.event())
+		r.Disrupt()
 		if hung {
 			r.NoteHung(hc.event())
 		}
@@ -220,7 +211,7 @@ func (hc *HealthChecks) moveForCheck(r *Record, next cluster.NodeID) {
 func (hc *HealthChecks) returnToOrigin(r *Record) bool {
 	returning := hc.lifecycle.returnToOrigin(r)
 	if returning {
-		r.Disrupt(hc.event())
+		r.Disrupt()
 	}
 	return returning
 }
@@ -288,7 +279,7 @@ func (hc *HealthChecks) movePrimaries(failing *Record) {
 				Why: x.Name + " passes its health check",
 			})
 			hc.lifecycle.relocate(r, next)
-			r.Disrupt(hc.event())
+			r.Disrupt()
 		}
 	}
 }

@@ -82,12 +82,12 @@ func (lc *lifecycle) stopToRecover(r *Record, next record.AfterStop, policy stri
 	primaryFailed := len(lc.PolicyOf(r).Roles) > 0 && r.State == api.ServiceStarted
 	r.BeginRecovery(lc.event(), next, policy)
 	if primaryFailed && next == record.AfterStopRecover {
-		r.NoteFailedPrimary(lc.event())
+		r.NoteFailedPrimary()
 	}
 	// A disrupted service was stopped for a health check, and has not worked since. If this stop fails, the owner must
 	// start it again instead of leaving it failed. BeginRecovery has cleared r.Revertible, and Disrupt sets it again.
 	if r.HealthCheck.Disrupted {
-		r.Disrupt(lc.event())
+		r.Disrupt()
 	}
 	lc.announceTask(r)
 }
@@ -128,10 +128,6 @@ func (lc *lifecycle) taskDone(r *Record, m ReportMsg) {
 	}
 }
 
-// portsProveStartVersion is the first version of the protocol in which a node stays under suspicion until the service
-// listens on its ports, because a server may exit before it does.
-const portsProveStartVersion = 9
-
 // startDone takes the end of a start. lack names the independent subtrees that are not running. After a failure the
 // service is stopped, and the next node is tried.
 func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
@@ -156,11 +152,7 @@ func (lc *lifecycle) startDone(r *Record, ok bool, lack resource.Lack) {
 	case r.HealthCheck.Recovery.Active || lc.PolicyOf(r).Health.Check != "":
 		break // The outage ends only when the health check passes.
 	case len(r.HealthCheck.Report.Ports) > 0 && !lc.PolicyOf(r).Health.IgnoreSockets:
-		// The service has no check, but it is known to open ports. Its owner stays under suspicion until it listens on
-		// them, except in the older protocol.
-		if lc.Version < portsProveStartVersion {
-			r.Trust(r.Owner)
-		}
+		break // Without a check, the owner stays under suspicion until the service listens on its known ports.
 	default:
 		const stalled = false // Only a health check can show that a start has stalled.
 		r.EndOutage(lc.event(), stalled)

@@ -28,7 +28,6 @@ func TestLifecycle_StartEnds(t *testing.T) {
 		{"its conditions have changed", story(checkFails, ends(true), prefersNode2, ends(true)),
 			webRuns + ", moves in 6"},
 		{"a person has chosen the node", story(starts, prefersNode2, ends(true)), webRuns + "; = Success"},
-		{"also in version 8", story(oldRelease, starts, prefersNode2, ends(true)), webRuns + "; = Success"},
 		{"it has just come back", story(checkFails, ends(true), prefersNode2,
 			func(w *world) { w.web.BackAtOrigin = true }, ends(true)), webRuns},
 		{"its node has gone on standby", story(checkFails, ends(true), onStandby(1), ends(true)),

@@ -135,9 +135,9 @@ type ReportMsg struct {
 	// Outage says that the fault of that resource may still pass by itself, although it has lasted too long.
 	Outage bool `cbor:"10,keyasint,omitempty"`
 	// Requested comes with CodeOutlasted, and says that the resource was restarted on purpose. It only chooses a text.
-	Requested bool `cbor:"40,keyasint,omitempty" since:"9"`
+	Requested bool `cbor:"40,keyasint,omitempty"`
 	// Storage says that the resource whose check has failed is a disk or a file system.
-	Storage bool `cbor:"41,keyasint,omitempty" since:"9"`
+	Storage bool `cbor:"41,keyasint,omitempty"`
 }
 
 // RequestMsg carries a request.

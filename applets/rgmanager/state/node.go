@@ -29,7 +29,7 @@ type Node struct {
 	// Standby says that a person wants the node to run no services. It follows State.Settings, unless it is temporary.
 	Standby bool `cbor:"9,keyasint,omitempty"`
 	// TemporaryStandby says that Standby is not a saved setting, and ends with the process.
-	TemporaryStandby bool `cbor:"19,keyasint,omitempty" since:"9"`
+	TemporaryStandby bool `cbor:"19,keyasint,omitempty"`
 	// ServicesKnown says that the node runs nothing but what the records say. A join, the proof that the node is off,
 	// or a person's word sets it. A failure clears it, because the node may go on in another part of the cluster.
 	ServicesKnown bool `cbor:"10,keyasint,omitempty"`

@@ -186,13 +186,10 @@ func (pl *Placer) placeAgain(r *Record) scheduler.Placement {
 	return placement
 }
 
-// firstNodeVersion is the first version of the protocol in which a new service keeps to its firstNode.
-const firstNodeVersion = 9
-
 // firstNode returns the node on which the application of a new service was running before the cluster took it over,
 // or 0.
 func (pl *Placer) firstNode(r *Record) cluster.NodeID {
-	if pl.Version < firstNodeVersion || !r.IsNew() {
+	if !r.IsNew() {
 		return 0
 	}
 	for _, n := range pl.Nodes {

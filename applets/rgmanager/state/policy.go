@@ -66,7 +66,7 @@ type ServicePolicy struct {
 	Relations `cbor:"13,keyasint,omitempty"`
 	Health    HealthPolicy `cbor:"20,keyasint,omitempty"`
 	// AttributeSum is a checksum of all attributes of the service itself. Health.Sum covers its resources.
-	AttributeSum uint32 `cbor:"21,keyasint,omitempty" since:"9"`
+	AttributeSum uint32 `cbor:"21,keyasint,omitempty"`
 	// Fingerprint is resource.Node.Fingerprint. It is 0 unless Policy.Fingerprinted is set.
 	Fingerprint uint64 `cbor:"22,keyasint,omitempty" since:"10"`
 }

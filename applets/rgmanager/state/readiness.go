@@ -23,15 +23,15 @@ type Readiness struct {
 	Firewall api.Firewall `cbor:"3,keyasint,omitempty"`
 	// Inventories describe the node's applications, so that the nodes can compare them. No decision of the state
 	// depends on them.
-	Inventories api.Inventories `cbor:"50,keyasint,omitempty" since:"9"`
+	Inventories api.Inventories `cbor:"50,keyasint,omitempty"`
 	// ResetDue says that the node's watchdog is about to reset it. Unlike a shortfall, that rules the node out.
 	ResetDue bool `cbor:"55,keyasint,omitempty"`
 	// Outages are the resources that services on this node are waiting for, such as a link. No decision of the
 	// state depends on them.
-	Outages []api.Shortfall `cbor:"4,keyasint,omitempty" since:"9"`
+	Outages []api.Shortfall `cbor:"4,keyasint,omitempty"`
 	// NeverRan has the full names of the services that have never worked on this node, sorted. No decision of the
 	// state depends on it.
-	NeverRan []string `cbor:"5,keyasint,omitempty" since:"9"`
+	NeverRan []string `cbor:"5,keyasint,omitempty"`
 	// Disks are the file systems of services that the node has mounted, sorted by their services. No decision of the
 	// state depends on them.
 	Disks []api.ServiceDisk `cbor:"6,keyasint,omitempty" since:"10"`
@@ -67,15 +67,9 @@ func (x *Readiness) SetFirewall(f api.Firewall) {
 // maxNeverRan is how many services a node lists in Readiness.NeverRan. Our choice: they take less than 128 KiB.
 const maxNeverRan = 2000
 
-// neverRanVersion is the first version of the protocol that has Readiness.NeverRan.
-const neverRanVersion = 9
-
-// SetNeverRan sets NeverRan, in the form in which it arrives at the other nodes in a version of the protocol.
-func (x *Readiness) SetNeverRan(services []string, version uint8) {
-	x.NeverRan = nil
-	if version >= neverRanVersion {
-		x.NeverRan = services[:min(len(services), maxNeverRan)]
-	}
+// SetNeverRan sets NeverRan, in the form in which it arrives at the other nodes.
+func (x *Readiness) SetNeverRan(services []string) {
+	x.NeverRan = services[:min(len(services), maxNeverRan)]
 }
 
 const (

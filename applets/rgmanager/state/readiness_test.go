@@ -40,15 +40,13 @@ func TestReadiness_NeverRan(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
 		name           string
-		version        uint8
 		services, want int
 	}{
-		{"some services", Version, 3, 3},
-		{"too many", Version, maxNeverRan + 1, maxNeverRan},
-		{"in version 8", Oldest, 3, 0},
+		{"some services", 3, 3},
+		{"too many", maxNeverRan + 1, maxNeverRan},
 	} {
 		x := Readiness{NeverRan: []string{"service:old"}}
-		x.SetNeverRan(make([]string, tc.services), tc.version)
+		x.SetNeverRan(make([]string, tc.services))
 		if len(x.NeverRan) != tc.want {
 			t.Errorf("%s: %d are listed, want %d", tc.name, len(x.NeverRan), tc.want)
 		}

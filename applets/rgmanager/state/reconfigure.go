@@ -28,16 +28,6 @@ import (
 // better node. The cluster is Locked while an administrator forbids all starts. A service is LeftAlone while it is
 // frozen or in maintenance mode. It is Unmanaged then, and also while the nodes are probing for it.
 
-// These are the first versions of the protocol with a behavior. Members must decide alike during an update.
-const (
-	// reevaluationVersion has the three steps above. Before it, a new policy clears the failures of all stopped
-	// services, and all services are placed again whenever a member has loaded the file.
-	reevaluationVersion = 9
-	// passedOverVersion has Record.PassedOver: the preferred nodes that a service does not move to, because a request
-	// or a failure has put it elsewhere.
-	passedOverVersion = 9
-)
-
 // attributeSum returns a checksum of the attributes of a service itself. It is never 0.
 func attributeSum(top *resource.Node) uint32 {
 	sum := crc32.NewIEEE()
@@ -50,10 +40,8 @@ func attributeSum(top *resource.Node) uint32 {
 // lacksConfig reports whether a working member has yet to load the policy. n may be nil.
 func (s *Store) lacksConfig(n *Node) bool { return n.Alive() && n.ConfigVersion < s.Policy.Version }
 
-// loading reports whether any member lacks the configuration. It is false before reevaluationVersion.
-func (s *Store) loading() bool {
-	return s.Version >= reevaluationVersion && slices.ContainsFunc(s.Nodes, s.lacksConfig)
-}
+// loading reports whether any member lacks the configuration.
+func (s *Store) loading() bool { return slices.ContainsFunc(s.Nodes, s.lacksConfig) }
 
 // retryAfterConfigLoad has the start or the move of a service considered again when a member has loaded the
 // configuration. That member may be the node that the service lacks now. It does nothing if all members have the file.
@@ -131,9 +119,6 @@ func ranked(d scheduler.Domain) (all []scheduler.DomainNode) {
 // observeConfig notes what the present policy means for each service. The function that it returns compares that with
 // the next policy, and marks the services that the change concerns.
 func (ev *evaluator) observeConfig() func() {
-	if ev.Version < reevaluationVersion {
-		return ev.clearAllFailures
-	}
 	if len(ev.Policy.Nodes) == 0 {
 		return func() {} // The first policy changes nothing: the members have yet to join.
 	}
@@ -159,15 +144,6 @@ func (ev *evaluator) observeConfig() func() {
 	}
 }
 
-// clearAllFailures is what each new policy does before reevaluationVersion.
-func (ev *evaluator) clearAllFailures() {
-	for _, r := range ev.OrderedRecords() {
-		if !r.Removed && r.State == api.ServiceStopped {
-			r.ClearFailures()
-		}
-	}
-}
-
 // compareConfig marks a service if two policies differ for it.
 func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 	newRules := !reflect.DeepEqual(was.rules, is.rules)
@@ -184,7 +160,7 @@ func (ev *evaluator) compareConfig(r *Record, was, is configView) {
 	// must start again with its new resources.
 	if newResources && r.StoppedByHand {
 		r.EndStopByHand()
-		r.NoteStopForChange(ev.event())
+		r.NoteStopForChange()
 	}
 	movable := r.Owner != 0 && is.policy.InstanceOf == ""
 	if !movable || ev.LeftAlone(r) {
@@ -262,7 +238,7 @@ func (ev *evaluator) failBackToBest(r *Record) {
 
 // preferredNodes returns the nodes that could run a started service, and that its conditions prefer to the owner.
 func (pl *Placer) preferredNodes(r *Record) (all []record.Preference) {
-	if pl.Version < passedOverVersion || len(pl.PolicyOf(r).Prefer) == 0 {
+	if len(pl.PolicyOf(r).Prefer) == 0 {
 		return nil
 	}
 	rate, placement := pl.schedulerService(r).Rate, pl.Place(r, 0)

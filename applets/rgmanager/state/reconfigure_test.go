@@ -54,7 +54,6 @@ func TestReconfigure_RunningServices(t *testing.T) {
 	startsEarly := story(away, isStopped, proposes(), loads(1), hasNews, timerFires, ends(true))
 	checkRules(t, []rule{
 		{"an unrelated change", story(away, changes()), webRuns},
-		{"in version 8", story(oldRelease, away, changes()), moves},
 		{"new resources", story(away, changes(newResources)), webRuns},
 		{"a new name for the domain", story(away, changes(newDomain(2, 1))), webRuns},
 		{"a new node in it", story(away, changes(newDomain(2, 1, 4))), webRuns},
@@ -99,7 +98,6 @@ func TestReconfigure_WhichFailbacksWait(t *testing.T) {
 		{"nothing does", returns(3), "false"},
 		{"the node lacks something else", story(better, unreadyOn(2), returns(2)), "false"},
 		{"the service is disabled", story(better, isDisabled, returns(3)), "false"},
-		{"in version 8", story(oldRelease, better, returns(3)), "false"},
 	})
 }
 
@@ -128,8 +126,6 @@ func TestReconfigure_StoppedServices(t *testing.T) {
 			"web starting on 2 | configuration 2 was applied on lnx2: best node"},
 		{"a node leaves during it", story(isStopped, byHand, inDomain(2), proposes(), nodeLeft(1), loads(2)),
 			"web starting on 2"},
-		{"in version 8, a node on standby ends no stop by hand",
-			story(oldRelease, onStandby(2), changes(), isStopped, byHand, loads(2)), "web stopped"},
 	})
 }
 
@@ -140,7 +136,6 @@ func TestReconfigure_PassedOver(t *testing.T) {
 	prefers := func(node string) step { return func(w *world) { w.pol().Prefer = onNode(node) } }
 	checkAnswers(t, func(w *world) any { return w.web.MoveAt != 0 }, []rule{
 		{"news of another service", story(moved, news), "false"},
-		{"in version 8", story(oldRelease, moved, news), "true"},
 		{"another node is better", story(moved, prefers("lnx1"), news), "true"},
 		{"the condition goes and comes", story(moved, prefers("lnx3"), news, prefers("lnx2"), news), "true"},
 		{"a person has migrated it", story(isGuest, prefersNode2, asks("migrate", 3), ends(true), news), "false"},
@@ -164,7 +159,6 @@ func TestBan_Retry(t *testing.T) {
 		{"room elsewhere does not wait", story(banned, onlyOn(1, 2),
 			func(w *world) { w.st.markDirty(mayBeUnblocked, w.web) },
 			timerFires), "web starting on 2"},
-		{"in version 8", story(oldRelease, banned), "web stopped"},
 		{"an earlier retry stays", story(retryIn(9), banned), "web stopped, again in 9"},
 		{"a later one is brought forward", story(retryIn(4000), banned), "web stopped, again in 3600"},
 		{"one that is due now is not the last", story(retryIn(0), banned), "web stopped, again in 3600"},
@@ -213,6 +207,5 @@ func TestBan_Doubles(t *testing.T) {
 		{"it has held", story(banned, held), "ban: 1 h, awaits proof: false"},
 		{"but only briefly", story(banned, held, fencedAfter(hour+600)), "ban: 2 h, awaits proof: true"},
 		{"for as long as the ban", story(banned, held, fencedAfter(2*hour)), "ban: 0 h, awaits proof: true"},
-		{"in version 8", story(oldRelease, banned, fencedAfter(hour)), "ban: 0 h, awaits proof: true"},
 	})
 }

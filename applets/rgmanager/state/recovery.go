@@ -132,7 +132,7 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 		return
 	}
 	policy := lc.recoveryFor(r, r.OwnRecovery)
-	if instance := lc.failedWith(r); instance != nil && policy != recoverDisable {
+	if instance := lc.constraints.restartingBelow(r); instance != nil && policy != recoverDisable {
 		lc.awaitInstance(r, instance)
 		return
 	}
@@ -189,18 +189,6 @@ func (lc *lifecycle) recover(r *Record, owner cluster.NodeID) {
 	default:
 		lc.restartInPlace(r, owner, why)
 	}
-}
-
-// awaitInstanceVersion is the first version of the protocol in which a failed service waits for its instance.
-const awaitInstanceVersion = 9
-
-// failedWith returns an instance of a clone that a failed service needs on its node, and that is being restarted too.
-// It returns nil if there is none, or if the service does not have depend_mode="ordered".
-func (lc *lifecycle) failedWith(r *Record) *Record {
-	if lc.Version < awaitInstanceVersion {
-		return nil
-	}
-	return lc.constraints.restartingBelow(r)
 }
 
 // awaitInstance leaves a failed service stopped until the restart of its instance has ended. The same happens if the
@@ -323,12 +311,25 @@ func (lc *lifecycle) startOnNextNode(r *Record) {
 	lc.giveUpStart(r, res, "no node could start it", placement.Candidates)
 }
 
+// retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
+func (fs *Failures) retryDelay(r *Record) int64 {
+	// A node's promotion score has risen since it was tried, so an early retry may work. That is done only in the
+	// first rounds of failures.
+	if r.Rescored && r.Rounds < backoffRounds {
+		return rescoredRetry
+	}
+	// A sensor has only ping resources, and has to notice quickly that a router is back.
+	if fs.PolicyOf(r).Sensor {
+		return sensorRetry
+	}
+	return r.Pause()
+}
+
 // giveUpStart ends an attempt without success. The service stays stopped until something changes or its pause is
 // over.
 func (lc *lifecycle) giveUpStart(r *Record, res api.Result, why string, all []scheduler.Candidate) {
 	was := r.State
 	r.AwaitStart(lc.event())
-	lc.failures.countFailedAttempt(r)
 	if len(r.Tried) > 0 {
 		r.EndRound() // After the pause, each node gets another chance.
 	}

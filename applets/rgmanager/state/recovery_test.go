@@ -99,7 +99,6 @@ func TestRecovery_NewChance(t *testing.T) {
 		{"a change of the service", past(isStopped, changes(newResources)), avoided{barred: nodeIDs{3}}},
 		{"not while it runs", past(changes(newResources)), avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
 		{"nor any other change", past(isStopped, reconfigured), avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
-		{"except in version 8", past(oldRelease, isStopped, reconfigured), avoided{barred: nodeIDs{3}}},
 		{"the node boots", past(boot(7), boot(8)), avoided{barred: nodeIDs{3}}},
 		{"it only joins again", past(boot(7), boot(7)), avoided{broken: nodeIDs{2}, barred: nodeIDs{3}}},
 		{"what is stopping has not held", past(asks("restart", 0), reports(ReportHeld, ReportMsg{})),

@@ -119,7 +119,7 @@ type AssumeIdle struct {
 type Standby struct {
 	Node cluster.NodeID `cbor:"1,keyasint,omitempty"`
 	// Temporary is api.Standby.Temporary.
-	Temporary bool `cbor:"2,keyasint,omitempty" since:"9"`
+	Temporary bool `cbor:"2,keyasint,omitempty"`
 }
 
 // EndStandby ends a Standby.

@@ -26,7 +26,7 @@ type snapshot struct {
 	Transient        Settings     `cbor:"11,keyasint,omitempty"`
 	Dampenings       []*dampening `cbor:"12,keyasint,omitempty"`
 	// At is the sender's cluster time, in Unix seconds. It is not a part of the state, and only SnapshotAt sets it.
-	At int64 `cbor:"95,keyasint,omitempty" since:"9"`
+	At int64 `cbor:"95,keyasint,omitempty"`
 }
 
 func (s *State) snapshot() *snapshot {

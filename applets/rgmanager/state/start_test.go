@@ -51,7 +51,6 @@ func TestStart_WhereTheApplicationRan(t *testing.T) {
 		{"another node is preferred", story(isNew, inDomain(2, 1)), "node 2"},
 		{"the node is on standby", story(isNew, onStandby(1)), "node 3"},
 		{"it lacks the configuration", story(isNew, func(w *world) { w.st.Node(1).ConfigVersion = 0 }), "node 0"},
-		{"beside an older release", story(isNew, func(w *world) { w.st.Version = 8 }), "node 3"},
 	})
 }
 

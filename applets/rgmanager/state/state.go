@@ -42,7 +42,7 @@ type State struct {
 }
 
 // New returns the state of a cluster of which nothing is known. newest is the newest version of the protocol that
-// the process knows: Version, or TestVersion in tests.
+// the process knows: Version, or an older one in tests.
 func New(newest uint8) *State {
 	store := &Store{Policy: &Policy{}, Records: map[string]*Record{}, Version: Version}
 	j := &Journal{Store: store}

@@ -71,7 +71,6 @@ func underLock(w *world)     { w.st.Locked = true }
 func inMaintenance(w *world) { w.beginMaintenance() }
 func isAdopting(w *world)    { w.st.MaintenanceUntil = api.AdoptionEnd }
 func isCentral(w *world)     { w.st.Policy.Central = true }
-func oldRelease(w *world)    { w.st.Version = Oldest }
 func hasNews(w *world)       { w.st.markDirty(inputsChanged, w.web) }
 
 func onStandby(ids ...cluster.NodeID) step { return func(w *world) { w.standby(ids...) } }

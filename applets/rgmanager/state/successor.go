@@ -241,16 +241,9 @@ func (su *Successors) needsReservedRoom(r *Record) bool {
 	return r.State == api.ServiceStopped && r.MayStart() && su.fitsUnreserved(r)
 }
 
-// awaitRoomVersion is the first version of the protocol in which a request waits for reserved capacity. Before it,
-// such a request is refused.
-const awaitRoomVersion = 9
-
 // mayGetRoom reports whether a request to start a service waits until the successors have given up their reservations.
 func (su *Successors) mayGetRoom(r *Record) bool {
-	if su.Version < awaitRoomVersion || su.Locked {
-		return false
-	}
-	return len(su.PolicyOf(r).Uses) > 0 && su.fitsUnreserved(r)
+	return !su.Locked && len(su.PolicyOf(r).Uses) > 0 && su.fitsUnreserved(r)
 }
 
 // fitsUnreserved reports whether some node could start a service if successors reserved no capacity.

@@ -283,7 +283,5 @@ func TestSuccessor_EnableWaitsForReservedRoom(t *testing.T) {
 		{"or frozen it", story(full, enable, asks("freeze", 0)), outcome{state: api.ServiceStopped}},
 		{"nor if no node has room", story(full, another("dns", 2, takesSlot), enable),
 			outcome{state: api.ServiceDisabled}},
-		{"version 8 refuses it", story(full, func(w *world) { w.st.Version = 8 }, enable),
-			outcome{state: api.ServiceDisabled}},
 	})
 }

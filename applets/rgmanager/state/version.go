@@ -6,18 +6,15 @@ import "errors"
 // all of them know (cluster.Versioned). A version is the bytes of messages and snapshots, and all that Apply decides.
 // docs/design.md says how to make a new one.
 const (
-	// Version is the newest version that this release knows. Version 9 is that of release 0.4. Version 10 adds:
+	// Version is the newest version that this release knows. Version 10 adds:
 	//   - when a failed stop has a node fenced: for a server that hangs, but not while a person is at work;
 	//   - the sizes of the disks that a node has mounted, and how full they are;
 	//   - a stop by hand that only a change of the members ends;
 	//   - one move of a server that answers only with errors;
 	//   - a service that keeps its record when it is renamed.
 	Version = 10
-	// Oldest is the oldest version that this release knows, that of release 0.3.0.
-	Oldest = 8
-	// TestVersion stands in for the next release in tests of rolling updates. No daemon offers or accepts it. It has
-	// one more field, Record.FailedAttempts, and decides differently in retryDelay.
-	TestVersion = Version + 1
+	// Oldest is the oldest version that this release knows, that of release 0.4.
+	Oldest = 9
 )
 
 // ErrVersion means that a message or a snapshot has a version that this process does not know.
@@ -36,33 +33,4 @@ func (s *State) WithVersion(version uint8) *State {
 		return s // cannot happen: FuzzApply shows that every snapshot can be read
 	}
 	return restored
-}
-
-// countFailedAttempt notes an attempt in which no node could start a service. Only TestVersion has that counter.
-func (fs *Failures) countFailedAttempt(r *Record) {
-	if fs.Version >= TestVersion {
-		r.CountFailedAttempt()
-	}
-}
-
-// retryDelay returns how many seconds a service waits after an attempt in which no node could start it.
-func (fs *Failures) retryDelay(r *Record) int64 {
-	delay := r.Pause()
-	// A node's promotion score has risen since it was tried, so an early retry may work. That is done only in the
-	// first rounds of failures.
-	if r.Rescored && r.Rounds < backoffRounds {
-		return rescoredRetry
-	}
-	// A sensor has only ping resources, and has to notice quickly that a router is back.
-	if fs.PolicyOf(r).Sensor {
-		return sensorRetry
-	}
-	if fs.Version < TestVersion {
-		return delay
-	}
-	// This rule exists only so that TestVersion decides differently from Version.
-	if r.FailedAttempts == 1 {
-		return delay / 2
-	}
-	return delay
 }

@@ -134,7 +134,7 @@ func TestOtherVersion(t *testing.T) {
 	t.Parallel()
 	s := rich(t)
 	before := s.Snapshot()
-	for _, v := range []byte{0, Oldest - 1, TestVersion, 255} {
+	for _, v := range []byte{0, Oldest - 1, Version + 1, 255} {
 		for _, b := range messages(t) {
 			b[2] = v
 			if _, err := s.Apply(cluster.Member{Node: 2, Instance: 9}, cluster.View{},

@@ -6,7 +6,7 @@
 //
 //	Owner  cluster.NodeID `cbor:"3,keyasint,omitempty"`
 //	SentAt time.Time      `cbor:"4,keyasint,omitzero"`
-//	Note   string         `cbor:"5,keyasint,omitempty" since:"9"` // older versions of the protocol lack it
+//	Note   string         `cbor:"5,keyasint,omitempty" since:"10"` // older versions of the protocol lack it
 //	hint   int            `cbor:"-"`                              // it does not travel
 //
 // A text may hold any bytes. An empty list arrives as nil, and a time arrives in UTC. Maps and recursive types are not

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-// During a rolling update, the leader of a change may have release 0.3.0, which sends all fields in one object.
+// During a rolling update, the leader of a change may have release 0.4, which sends all fields in one object.
 func TestExpectation_OlderRelease(t *testing.T) {
 	t.Parallel()
 	const sent = `{"service": "service:web", "failures": 2, "partial": true, "changed": true, "disabled": true,

@@ -55,7 +55,7 @@ type Board struct {
 // message is a report on the wire.
 type message struct {
 	api.NodeReport
-	// Rounds says that the sender expects a repetition only every RepeatPause. Release 0.3.0 does not send it.
+	// Rounds is always sent as true. Without it, release 0.4 would repeat its reports at every Beat.
 	Rounds bool `json:"rounds"`
 }
 
@@ -94,7 +94,7 @@ func (b *Board) Repeat(now time.Time) []byte {
 // NextRepeat returns when to call Repeat. None is planned while the Board waits for an Offer or for a message.
 func (b *Board) NextRepeat(now time.Time) (at time.Time, planned bool) {
 	lookHangs := !b.lookingSince.IsZero() && now.Sub(b.lookingSince) >= answerLimit
-	at = b.round.Next(b.period())
+	at = b.round.Next(RepeatPause)
 	for _, p := range b.reports { // Only a call can show that a report is old, so an overdue one gets it at once.
 		if overdueAt := p.at.Add(RepeatPause + cluster.RoundGrace); p.calledAt.IsZero() && overdueAt.Before(at) {
 			at = overdueAt
@@ -108,16 +108,6 @@ func (b *Board) send(now time.Time) []byte {
 	b.inFlight = true
 	b.round.Sent(now)
 	return b.sent
-}
-
-// period returns the time between two repetitions. A member of release 0.3.0 calls a report old after 10 s.
-func (b *Board) period() time.Duration {
-	for _, p := range b.reports {
-		if !p.Rounds {
-			return cluster.Beat
-		}
-	}
-	return RepeatPause
 }
 
 // NotSent says that the last message was lost, so that the next Offer returns one. Until that message has come back,
@@ -154,7 +144,7 @@ func (b *Board) post(now time.Time, m cluster.Message) {
 			}
 		}
 	} else {
-		b.round.Hear(now, b.period())
+		b.round.Hear(now, RepeatPause)
 	}
 	delete(b.reports, m.From) // the old one is no longer true, even if the new one cannot be read
 	p := &posting{at: now}

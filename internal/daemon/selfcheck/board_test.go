@@ -87,17 +87,14 @@ func TestBoard_Offer(t *testing.T) {
 // TestBoard_Repeat: node 1 has sent its report. Some time later, that of node 2 arrives.
 func TestBoard_Repeat(t *testing.T) {
 	t.Parallel()
-	const current, old = `{"node":"b","rounds":true}`, `{"node":"b"}`
 	for name, tc := range map[string]struct {
-		report        string
 		after, looks  time.Duration
 		repeats, more bool
 	}{
-		"it follows the other node":  {current, RepeatPause / 2, 0, true, false},
-		"also during a look":         {current, RepeatPause / 2, answerLimit - 1, true, false},
-		"not if the look hangs":      {current, RepeatPause, answerLimit, false, false},
-		"not soon after its own":     {current, cluster.Beat, 0, false, true},
-		"release 0.3.0 expects more": {old, cluster.Beat, 0, true, false},
+		"it follows the other node": {RepeatPause / 2, 0, true, false},
+		"also during a look":        {RepeatPause / 2, answerLimit - 1, true, false},
+		"not if the look hangs":     {RepeatPause, answerLimit, false, false},
+		"not soon after its own":    {cluster.Beat, 0, false, true},
 	} {
 		b, now := Board{Node: 1}, time.Unix(1000, 0)
 		b.Step(now, cluster.Message{From: cluster.Member{Node: 1}, Payload: b.Offer(now, api.NodeReport{})})
@@ -105,7 +102,7 @@ func TestBoard_Repeat(t *testing.T) {
 		if tc.looks > 0 {
 			b.BeginLook(now.Add(-tc.looks))
 		}
-		repeats := b.Step(now, cluster.Message{From: cluster.Member{Node: 2}, Payload: []byte(tc.report)}) != nil
+		repeats := b.Step(now, cluster.Message{From: cluster.Member{Node: 2}, Payload: []byte(`{"node":"b"}`)}) != nil
 		if _, more := b.NextRepeat(now); repeats != tc.repeats || more != tc.more {
 			t.Errorf("%s: it repeats its report: %t; it plans a repetition: %t", name, repeats, more)
 		}

@@ -16,7 +16,7 @@ type cabled struct {
 	// votes are those of the disk, or 0 for the default.
 	votes              int
 	masterWins, router bool
-	// old is the id of a node with release 0.3.0, or 0.
+	// old is the id of a node that does not watch its network, or 0.
 	old int
 }
 
@@ -202,7 +202,7 @@ func TestDiskReach_Stays(t *testing.T) {
 			s.staysMaster(time.Minute, n1)
 		})
 	}
-	playCabled(t, "the other node has release 0.3.0", cabled{nodes: 2, old: 2}, func(s stretched, n1 DiskNode) {
+	playCabled(t, "the other node does not watch", cabled{nodes: 2, old: 2}, func(s stretched, n1 DiskNode) {
 		s.pull(false, n1)
 		s.staysMaster(time.Minute, n1)
 	})

@@ -363,28 +363,18 @@ func (h *host) mute() {
 
 func (h *host) muted() bool { return h.w.sim.Now() < h.mutedUntil }
 
-// startsAsNextRelease draws whether a starting daemon knows the next version of its protocol. With Config.Releases
-// most do, so that the cluster often changes over, and back.
-func (w *world) startsAsNextRelease(daemon string) bool {
+// newestVersion draws the newest version of its protocol that a starting daemon knows: oldest, or 0 for that of this
+// release. With Config.Releases a few know only the oldest, so that the cluster often changes over, and back.
+func (w *world) newestVersion(daemon string, oldest uint8) uint8 {
 	if !w.cfg.Releases {
-		return false
+		return 0
 	}
 	if w.chance(70) {
 		w.count("newer " + daemon)
-		return true
+		return 0
 	}
 	w.count("older " + daemon)
-	return false
-}
-
-// randomProtocolVersion returns the newest version of rgmanager's protocol that a starting daemon knows, or 0 for that
-// of this release.
-func (w *world) randomProtocolVersion() uint8 {
-	next := w.startsAsNextRelease("rgmanager")
-	if next {
-		return state.TestVersion
-	}
-	return 0
+	return oldest
 }
 
 // shortage makes agents on a host unable to act or to tell a resource's state, for a while. It affects all resources

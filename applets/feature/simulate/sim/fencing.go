@@ -379,9 +379,9 @@ func (h *host) startFenced() {
 		h: h, engine: e, stopped: map[cluster.Member]bool{}, reported: map[cluster.NodeID]reportedNode{},
 		memberSince: map[cluster.NodeID]time.Duration{}, memberBoot: map[cluster.NodeID]int{},
 	}
-	next := h.w.startsAsNextRelease("fenced")
+	newest := h.w.newestVersion("fenced", fencing.Oldest)
 	d.Daemon = fenced.New(d, func(c fencing.Config) fencing.Config {
-		c.NextRelease = next
+		c.Newest = newest
 		return c
 	})
 	h.fenced = d

@@ -60,7 +60,7 @@ func (h *host) startRgmanager(boot int) {
 			return // The engine is down. Its next start also starts rgmanager.
 		}
 		p := &rgmanagerProcess{h: h, engine: e, announcedOff: map[cluster.NodeID]uint64{}}
-		opt := executor.Options{Newest: h.w.randomProtocolVersion()}
+		opt := executor.Options{Newest: h.w.newestVersion("rgmanager", state.Oldest)}
 		// Without a meter there are no regular Ticks from which rgmanager could tell that it was frozen, so it asks.
 		if h.w.meter == nil {
 			opt.Awake = func() bool {

@@ -143,7 +143,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 	stranger.Leave()
 	domain(1)
 	want := []string{"ignoring fenced on node 2: incompatible version of fenced: it uses version 9, " +
-		"and this one supports 4 to 6; install the same haobox version everywhere"}
+		"and this one supports 5 to 6; install the same haobox version everywhere"}
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}
@@ -165,7 +165,7 @@ func TestKernel_AnotherVersion(t *testing.T) {
 		t.Errorf("fenced ended with %v\n%s", err, out[1])
 	}
 	want = append(want, "fenced is exiting: incompatible version of fenced: it uses version 9, "+
-		"and this one supports 4 to 6: install the same haobox release as on the other nodes")
+		"and this one supports 5 to 6: install the same haobox release as on the other nodes")
 	if diff := cmp.Diff(want, lines()); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}

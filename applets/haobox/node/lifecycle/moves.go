@@ -9,7 +9,6 @@ package lifecycle
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -154,14 +153,11 @@ func (j job) moveAway(ctx context.Context, m moves) (undo func(), err error) {
 	d := maintenance.Drainer(lasting, j.Env, max(j.limit, service.DefaultWait))
 	const temporary = true // The standby ends when the node's rgmanager stops.
 	_, err = d.Drain(lasting, n, temporary)
-	switch {
-	case errors.Is(err, drain.ErrOldRelease):
-		sayf(ctx, "The services move as %s leaves, and cannot come back to it: %v.", m.From, err)
-		return undo, nil
-	case err != nil:
+	if err != nil {
 		return undo, fmt.Errorf(
 			"%s stays in the cluster, because %w; fix that, stop the service first, or use --force", m.From, err)
-	case !n.Standby:
+	}
+	if !n.Standby {
 		// The node was not in standby before. If the call fails because rgmanager is gone, the standby has ended too.
 		undo = func() { _, _ = d.SetStandby(lasting, n, api.Standby{}) }
 	}

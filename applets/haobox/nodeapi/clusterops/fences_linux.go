@@ -130,7 +130,7 @@ func answersAbout(proofs []api.ProofStatus, node string) []api.DeviceAnswer {
 
 // MemberProofs is the output of ProveForMember.
 type MemberProofs struct {
-	// Proofs are all that the member has afterwards. Release 0.3.0 sends none.
+	// Proofs are all that the member has afterwards.
 	Proofs []api.ProofStatus `json:"proofs,omitempty"`
 }
 

@@ -91,7 +91,7 @@ func TestAnotherVersion(t *testing.T) {
 	}
 	n1.in("web", api.ServiceStarted, 1)
 	want := []string{"Ignoring rgmanager on n2: incompatible version of rgmanager: it uses version 11, " +
-		"and this one supports 8 to 10; install the same haobox release on all nodes"}
+		"and this one supports 9 to 10; install the same haobox release on all nodes"}
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
 		t.Errorf("the log (-want +got)\n%s", diff)
 	}
@@ -109,7 +109,7 @@ func TestAnotherVersion(t *testing.T) {
 	}
 	want = append(want,
 		"the state of the group: incompatible version of rgmanager: it has version 11, "+
-			"and this one supports 8 to 10; "+
+			"and this one supports 9 to 10; "+
 			"rgmanager is exiting: install the same haobox release as on the other nodes, "+
 			"or stop rgmanager there first")
 	if diff := cmp.Diff(want, lines(n1, "version")); diff != "" {
