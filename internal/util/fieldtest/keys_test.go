@@ -10,7 +10,7 @@ import (
 func TestKeys_NamesFaults(t *testing.T) {
 	t.Parallel()
 	type tagged struct {
-		Good     int         `cbor:"1,keyasint,omitempty"`
+		Good     int         `cbor:"1,keyasint,omitempty" since:"9"`
 		Local    int         `cbor:"-"`
 		Untagged int         `json:"untagged"`
 		Twice    int         `cbor:"1,keyasint,omitempty"`
@@ -18,7 +18,7 @@ func TestKeys_NamesFaults(t *testing.T) {
 		At       time.Time   `cbor:"3,keyasint,omitempty"`
 		Deep     []*inner    `cbor:"4,keyasint,omitempty"`
 		Map      map[int]int `cbor:"5,keyasint,omitempty"`
-		Later    time.Time   `cbor:"6,keyasint,omitzero"`
+		Later    time.Time   `cbor:"6,keyasint,omitzero" since:"9"`
 	}
 	s := schema{structs: map[string]string{}}
 	s.add(reflect.TypeOf(tagged{hidden: 1}))
