@@ -458,10 +458,11 @@ func (d *Daemon) saveStates(ctx context.Context) {
 	if d.cfg.StateFile == "" {
 		return
 	}
-	for ctx.Err() == nil {
+	for last := false; !last; {
 		select {
 		case <-d.dirty:
-		case <-ctx.Done():
+		case <-ctx.Done(): // If that comes during a write, the state may have changed since its snapshot.
+			last = true
 		}
 		var snap zvmsim.Snapshot
 		d.server.View(func(c *zvmsim.Core) { snap = c.Snapshot() })
