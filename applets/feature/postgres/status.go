@@ -15,6 +15,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"syscall"
@@ -250,13 +251,18 @@ func (ck checker) inspectInTime(ctx context.Context, standby bool) {
 func (ck checker) statusWithoutServer(ctx context.Context, state string) error {
 	ck.procs.awaitCollector()
 	left := slices.DeleteFunc(ck.procs.list().All(), ck.procs.isDying)
-	const stray = "process %d works in %s, but is not part of a server that the cluster manages"
 	if len(left) > 0 {
+		stray := fmt.Sprintf("process %d works in %s, but is not part of a server that the cluster manages",
+			left[0], ck.data)
+		// On a busy machine, the children of a killed server outlive it for a moment.
+		if state != stateTemporarilyStopped && ck.call.Exists(ck.run+"/state") {
+			stray += "; that server has ended: " + ck.procs.exitReason()
+		}
 		mayBePrimary := state == statePromoted || !ck.call.Exists(ck.data+"/standby.signal")
 		if mayBePrimary {
-			return agents.Fail(resource.ExitFailedPromoted, stray, left[0], ck.data)
+			return agents.Fail(resource.ExitFailedPromoted, "%s", stray)
 		}
-		return agents.Fail(agents.Generic, stray, left[0], ck.data)
+		return agents.Fail(agents.Generic, "%s", stray)
 	}
 	switch {
 	case state == stateTemporarilyStopped:
