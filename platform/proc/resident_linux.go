@@ -26,8 +26,9 @@ const (
 	waveSize, waveGap = 32, 100 * time.Millisecond
 	// maxResidents bounds their memory, which is 2 MiB each.
 	maxResidents = 8
-	// residentWait is how long a program waits for a resident. They may all be running slow programs.
-	residentWait = 250 * time.Millisecond
+	// A program waits for a resident until no quickProgram has ended for residentWait. Slow ones are better off with
+	// launchers of their own, because they can then run at the same time.
+	quickProgram, residentWait = 60 * time.Millisecond, 100 * time.Millisecond
 	// residentLinger is how long the residents outlast their wave.
 	residentLinger = time.Second
 )
@@ -45,6 +46,9 @@ type residentPool struct {
 	run  int
 	// idle calls dismiss.
 	idle *time.Timer
+	// stalled is closed by the timer stall, when no quick program has ended for a while. Both are nil then.
+	stalled chan struct{}
+	stall   *time.Timer
 }
 
 func newResidentPool() *residentPool {
@@ -72,11 +76,9 @@ func (p *residentPool) take(ctx context.Context) (r *resident) {
 	if !p.inWave() {
 		return nil
 	}
-	late := time.NewTimer(residentWait)
-	defer late.Stop()
 	select {
 	case r = <-p.free:
-	case <-late.C:
+	case <-p.untilStall():
 		return nil
 	case <-ctx.Done():
 		return nil
@@ -86,12 +88,31 @@ func (p *residentPool) take(ctx context.Context) (r *resident) {
 	}
 	if r == nil {
 		p.free <- nil
+		return nil
 	}
+	r.taken = time.Now()
 	return r
+}
+
+// untilStall returns a channel that is closed when it no longer pays to wait for a resident.
+func (p *residentPool) untilStall() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.stalled == nil {
+		stalled := make(chan struct{})
+		p.stalled, p.stall = stalled, time.AfterFunc(residentWait, func() {
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			p.stalled, p.stall = nil, nil
+			close(stalled)
+		})
+	}
+	return p.stalled
 }
 
 // put frees the place of a resident, which is used again only if it is sound.
 func (p *residentPool) put(r *resident, sound bool) {
+	wasQuick := time.Since(r.taken) < quickProgram
 	if !sound {
 		r.close()
 		r = nil
@@ -99,6 +120,9 @@ func (p *residentPool) put(r *resident, sound bool) {
 	p.free <- r
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if wasQuick && p.stall != nil && p.stall.Stop() {
+		p.stall.Reset(residentWait)
+	}
 	if p.idle == nil {
 		p.idle = time.AfterFunc(residentLinger, p.dismiss)
 	}
@@ -121,6 +145,8 @@ func (p *residentPool) dismiss() {
 type resident struct {
 	cmd    *exec.Cmd
 	socket *os.File
+	// taken is when it got its program.
+	taken time.Time
 }
 
 // startResident returns nil if it cannot. A launcher of its own then shows the program's caller why.
@@ -134,14 +160,14 @@ func startResident() *resident {
 	defer theirs.Close()
 	c := &exec.Cmd{
 		Path: "/proc/self/exe", Args: []string{"haobox-launcher"}, Stdin: theirs,
-		Env:         []string{launcher.ResidentVariable + "=1", "GOMAXPROCS=1"},
+		Env:         []string{launcher.ResidentVariable + "=1", "GOMAXPROCS=1", "GODEBUG=asyncpreemptoff=1"},
 		SysProcAttr: &syscall.SysProcAttr{Setpgid: true},
 	}
 	if err != nil || c.Start() != nil {
 		ours.Close()
 		return nil
 	}
-	return &resident{c, ours}
+	return &resident{cmd: c, socket: ours}
 }
 
 // close ends the launcher, unless r is nil.

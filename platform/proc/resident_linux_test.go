@@ -8,8 +8,11 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
@@ -136,5 +139,33 @@ func TestResident_AllAreBusy(t *testing.T) {
 	inWave(t)
 	if res, err := (Runner{}).Run(ctx, platform.Cmd{Path: "true", Unprotected: true}); err != nil || !res.OK() {
 		t.Errorf("got %+v, %v", res, err)
+	}
+}
+
+// TestResident_Queue: a program waits for its turn behind quick ones, however many they are, but not behind slow ones.
+func TestResident_Queue(t *testing.T) {
+	t.Parallel()
+	const programs = 50
+	for runTime, want := range map[time.Duration]int32{quickProgram / 2: programs, 2 * quickProgram: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			p := &residentPool{free: make(chan *resident, 1), last: time.Now(), run: waveSize}
+			p.free <- new(resident)
+			var served atomic.Int32
+			var all sync.WaitGroup
+			for range programs {
+				all.Go(func() {
+					if r := p.take(t.Context()); r != nil {
+						served.Add(1)
+						time.Sleep(runTime)
+						p.put(r, true)
+					}
+				})
+			}
+			all.Wait()
+			p.idle.Stop()
+			if served.Load() != want {
+				t.Errorf("%d programs of %v have got the resident, want %d", served.Load(), runTime, want)
+			}
+		})
 	}
 }
