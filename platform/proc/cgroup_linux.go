@@ -99,12 +99,12 @@ func newCgroup(name string, shared bool) *cgroup {
 
 // open makes the group ready for join. It returns nil if that does not work.
 func (g *cgroup) open() *cgroup {
-	fd, err := os.OpenFile(g.dir, unix.O_DIRECTORY|unix.O_PATH, 0)
+	fd, err := unix.Open(g.dir, unix.O_DIRECTORY|unix.O_PATH|unix.O_CLOEXEC, 0)
 	if err != nil {
 		g.remove()
 		return nil
 	}
-	g.fd = fd
+	g.fd = os.NewFile(uintptr(fd), g.dir)
 	return g
 }
 
@@ -194,7 +194,7 @@ func (g *cgroup) release(killed bool) {
 		}
 		for pid := range bytes.FieldsSeq(pids) {
 			// One that ended meanwhile is not a fault.
-			_ = os.WriteFile(filepath.Join(g.leftoverDir, "cgroup.procs"), pid, 0)
+			_ = writeExisting(filepath.Join(g.leftoverDir, "cgroup.procs"), string(pid))
 		}
 	}
 }
@@ -205,12 +205,13 @@ func (g *cgroup) remove() bool {
 	return err == nil || errors.Is(err, syscall.ENOENT)
 }
 
-// writeExisting writes to a file of the kernel. Unlike os.WriteFile, it creates none.
+// writeExisting writes to a file of the kernel. Unlike os.WriteFile, it creates none, and needs no poller.
 func writeExisting(file, text string) error {
-	f, err := os.OpenFile(file, os.O_WRONLY, 0)
+	fd, err := unix.Open(file, unix.O_WRONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return err
+		return &os.PathError{Op: "open", Path: file, Err: err}
 	}
+	f := os.NewFile(uintptr(fd), file)
 	defer f.Close()
 	_, err = f.WriteString(text)
 	return err

@@ -8,7 +8,10 @@
 
 package launcher
 
-import "syscall"
+import (
+	"syscall"
+	"unsafe"
+)
 
 // ResidentVariable makes a process a resident launcher.
 const ResidentVariable = "HAOBOX_LAUNCH_RESIDENT"
@@ -65,6 +68,7 @@ func serve() {
 	dropPriority()
 	message, control := make([]byte, MaxRequest), make([]byte, syscall.CmsgSpace((standardFiles+1)*4))
 	for {
+		awaitRequest()
 		n, controlSize, _, _, err := syscall.Recvmsg(syscall.Stdin, message, control, syscall.MSG_CMSG_CLOEXEC)
 		if errnoOf(err) == syscall.EINTR {
 			continue
@@ -78,15 +82,38 @@ func serve() {
 			continue
 		}
 		reply(pid)
-		var status syscall.WaitStatus
-		for err = syscall.EINTR; errnoOf(err) == syscall.EINTR; {
-			_, err = syscall.Wait4(pid, &status, 0, nil)
-		}
+		status, err := awaitChild(pid)
 		if err != nil {
 			return
 		}
 		reply(int(status))
 	}
+}
+
+// awaitRequest returns when the socket can be read. This wait and the next are hidden from Go's scheduler, which has
+// nothing else to run here. Its monitor would otherwise wake up dozens of times for each program.
+func awaitRequest() {
+	const readable = 1 // POLLIN
+	socket := struct { // struct pollfd
+		fd             int32
+		events, result int16
+	}{fd: int32(syscall.Stdin), events: readable}
+	for errno := syscall.EINTR; errno == syscall.EINTR; { // The read shows any other error.
+		_, _, errno = syscall.RawSyscall6(syscall.SYS_PPOLL, uintptr(unsafe.Pointer(&socket)), 1, 0, 0, 0, 0)
+	}
+}
+
+// awaitChild returns when a child has ended.
+func awaitChild(pid int) (status syscall.WaitStatus, err error) {
+	errno := syscall.EINTR
+	for errno == syscall.EINTR {
+		_, _, errno = syscall.RawSyscall6(syscall.SYS_WAIT4, uintptr(pid), uintptr(unsafe.Pointer(&status)),
+			0, 0, 0, 0)
+	}
+	if errno != 0 {
+		return 0, errno
+	}
+	return status, nil
 }
 
 // descriptors returns those that have come with a request.
