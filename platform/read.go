@@ -7,7 +7,19 @@ import (
 	"io/fs"
 	"slices"
 	"syscall"
+
+	"github.com/haobox/haobox/platform/sizelimit"
 )
+
+// ReadFileAtMost reads a file that a user has named. It may be a pipe or a device, and so may be endless.
+func ReadFileAtMost(files FS, name string, limit sizelimit.Limit) ([]byte, error) {
+	f, err := files.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return limit.ReadFile(f, name)
+}
 
 // ErrTooLong means that the input of ReadAtMost is longer than its limit.
 var ErrTooLong = errors.New("too long")
