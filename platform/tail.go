@@ -1,7 +1,5 @@
 package platform
 
-import "slices"
-
 // Tail keeps the last Limit bytes that are written to it. Unlike Head, it is not
 // safe for concurrent use.
 type Tail struct {
@@ -14,7 +12,7 @@ type Tail struct {
 func (t *Tail) Write(p []byte) (int, error) {
 	t.buf, t.total = append(t.buf, p...), t.total+len(p)
 	if len(t.buf) > 2*t.Limit { // not on each write, which would copy Limit bytes every time
-		t.buf = slices.Clone(t.Bytes())
+		t.buf = append(t.buf[:0], t.Bytes()...)
 	}
 	return len(p), nil
 }
