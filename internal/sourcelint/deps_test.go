@@ -57,6 +57,9 @@ type rule struct {
 // names of a folder above, end in "test" (cmdtest, corotest), and testskip.
 var support = []string{"*test", "platform/testskip"}
 
+// seam are the packages of platform that touch no system themselves.
+var seam = []string{"platform", "platform/sizelimit"}
+
 // floors are the folders of the tree, from the bottom (docs/design.md). A package is on the first floor that names it.
 var floors = [][]string{
 	{"internal/util"}, {"conf"}, {"internal/cluster", "internal/cib"}, {"internal/api"},
@@ -125,7 +128,7 @@ func layerRules() (all []rule) {
 }
 
 var rules = append(layerRules(), []rule{
-	{from: []string{"platform"}, forbidden: []string{"./..."},
+	{from: seam, forbidden: []string{"./..."}, allowed: seam,
 		why: "the seam types stand below everything"},
 	{from: []string{"platform/..."}, forbidden: []string{"internal/...", "applets/...", "conf/..."},
 		why: "a leaf of platform knows the system and no rule of clusters"},
@@ -134,7 +137,7 @@ var rules = append(layerRules(), []rule{
 	{from: []string{"./..."}, except: slices.Concat(support, commands, []string{"."}),
 		forbidden: append([]string{"github.com/urfave/..."}, commands...),
 		why:       "only a command knows command lines"},
-	{from: deciders, forbidden: []string{"platform/..."}, allowed: []string{"platform"},
+	{from: deciders, forbidden: []string{"platform/..."}, allowed: seam,
 		why: "a package that decides declares what it needs as an interface"},
 	{from: deciders, direct: true,
 		forbidden: []string{"net", "net/http", "crypto/tls", "os/...", "syscall", "unsafe", "golang.org/x/sys/..."},
@@ -151,7 +154,7 @@ var rules = append(layerRules(), []rule{
 	{from: []string{"applets/fenced/cmd/fenced", "applets/qdiskd/cmd/qdiskd"},
 		forbidden: []string{"applets/haobox/...", "applets/ricci/...", "applets/luci/..."},
 		why:       "fencing and quorum never need the code that administers a node"},
-	{from: []string{"applets/applet"}, forbidden: []string{"./..."}, allowed: []string{"platform"},
+	{from: []string{"applets/applet"}, forbidden: []string{"./..."}, allowed: seam,
 		why: "the contract imports nothing but the seam types"},
 	{from: []string{"."}, forbidden: []string{"./..."},
 		allowed: []string{"applets", "applets/applet", "internal/util/exit", "platform/host"}, direct: true,

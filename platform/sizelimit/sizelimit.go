@@ -8,6 +8,7 @@
 package sizelimit
 
 import (
+	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
@@ -70,6 +71,28 @@ func (r *reader) Read(p []byte) (int, error) {
 		return n - 1, r.limit.Err()
 	}
 	return n, err
+}
+
+// Body is Reader for the body of an HTTP message.
+func (l Limit) Body(body io.ReadCloser) io.ReadCloser {
+	return struct {
+		io.Reader
+		io.Closer
+	}{l.Reader(body), body}
+}
+
+// Lines returns a scanner that applies the limit to each line of a stream, with its line end.
+func (l Limit) Lines(r io.Reader) *bufio.Scanner {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, l.Max()+1)
+	lines.Split(func(data []byte, atEOF bool) (int, []byte, error) {
+		n, line, err := bufio.ScanLines(data, atEOF)
+		if n > l.Max() || (n == 0 && len(data) > l.Max()) {
+			return 0, nil, l.Err()
+		}
+		return n, line, err
+	})
+	return lines
 }
 
 // Read reads r to its end. With an error, it also returns what it has read before.

@@ -13,7 +13,11 @@ import (
 // endless counts the bytes that are read from it.
 type endless struct{ read int }
 
-func (e *endless) Read(p []byte) (int, error) { e.read += len(p); return len(p), nil }
+func (e *endless) Read(p []byte) (int, error) {
+	clear(p)
+	e.read += len(p)
+	return len(p), nil
+}
 
 func TestRead(t *testing.T) {
 	t.Parallel()
@@ -43,7 +47,7 @@ func TestReader_StopsAndNamesTheLimit(t *testing.T) {
 	r := Password.Reader(input)
 	for range 2 { // A caller that reads on must not find an ordinary end.
 		_, err := io.Copy(io.Discard, r)
-		if err == nil || err.Error() != "too large: the limit for a password, a secret or a key is 64 KiB" {
+		if err == nil || err.Error() != "too large: the limit for a password or a key is 64 KiB" {
 			t.Errorf("got %v", err)
 		}
 	}
@@ -70,6 +74,20 @@ func TestReadFile(t *testing.T) {
 		}
 		if !fits && (got != nil || err == nil || err.Error() != "read "+name+": "+Password.Err().Error()) {
 			t.Errorf("%s: got %d bytes and %v", name, len(got), err)
+		}
+	}
+}
+
+func TestLines(t *testing.T) {
+	t.Parallel()
+	longest := strings.Repeat("x", Password.Max()-1) + "\n"
+	for _, rest := range []io.Reader{strings.NewReader("x" + longest), &endless{}} {
+		lines, n := Password.Lines(io.MultiReader(strings.NewReader(longest+longest), rest)), 0
+		for lines.Scan() {
+			n++
+		}
+		if n != 2 || !errors.Is(lines.Err(), ErrExceeded) {
+			t.Errorf("got %d lines and %v", n, lines.Err())
 		}
 	}
 }
