@@ -69,7 +69,6 @@ Provides: bundled(golang(github.com/fxamacker/cbor/v2)) = 2.10.0
 Provides: bundled(golang(github.com/go-jose/go-jose/v4)) = 4.1.9
 Provides: bundled(golang(github.com/goccy/go-yaml)) = 1.19.2
 Provides: bundled(golang(github.com/godbus/dbus/v5)) = 5.2.4
-Provides: bundled(golang(github.com/google/renameio/v2)) = 2.0.2
 Provides: bundled(golang(github.com/jackc/pgx/v5)) = 5.13.0
 Provides: bundled(golang(github.com/mdlayher/packet)) = 1.2.0
 Provides: bundled(golang(github.com/mdlayher/socket)) = 0.8.0

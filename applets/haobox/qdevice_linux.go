@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/tempfile"
 )
 
 // qdeviceCommands is "haobox quorum device". The quorum device is corosync-qnetd on a machine outside the cluster. Its
@@ -97,20 +98,20 @@ func (q *qdeviceCommands) signOverSSH(_ context.Context, command string) (string
 	if !strings.HasPrefix(login, "root@") { // The login may still be root's, so the remote shell decides about sudo.
 		command = `$([ "$(id -u)" = 0 ] || echo sudo -n) ` + command
 	}
-	answer, err := os.CreateTemp("", "haobox-qnetd-")
+	dir, remove, err := tempfile.Folder()
 	if err != nil {
 		return "", err
 	}
-	defer os.Remove(answer.Name())
-	answer.Close()
+	defer remove()
+	answer := dir + "/answer"
 	q.progress("asking " + login + " to sign the cluster's certificate")
 	err = proc.Interact(q.env.Environ(), `exec ssh -n -o `+connectLimit+` -- "$1" "$2" >"$3"`,
-		login, command, answer.Name())
+		login, command, answer)
 	if err != nil {
 		return "", fmt.Errorf("have the certificate signed by %s over ssh: %w; nothing was changed; "+
 			"use --ssh for a different login, or --manual to avoid ssh", login, err)
 	}
-	text, err := os.ReadFile(answer.Name())
+	text, err := os.ReadFile(answer)
 	return string(text), err
 }
 

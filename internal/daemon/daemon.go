@@ -215,6 +215,7 @@ func (d *Daemon) run(ctx context.Context, start func(context.Context, *Daemon) e
 		return err
 	}
 	defer release()
+	d.removeLeftovers()
 	reserve.Create(d.Env.FS) // It sets space aside in /run, in case another program fills that file system.
 
 	d.Log = NewLog(d.Env, d.cfg)

@@ -570,3 +570,24 @@ func TestRun_HangupBeforeReady(t *testing.T) {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
 }
+
+func TestRun_RemovesTheTemporaryFilesOfAKilledDaemon(t *testing.T) {
+	t.Parallel()
+	env := newEnv(t, 1, "")
+	var left []string
+	for _, dir := range []string{"/etc/cluster/secrets", "/etc/corosync", "/run/haobox", "/var/lib/haobox/revisions"} {
+		name := env.Env.FS.Path(dir + "/.haobox-KILLED-1.tmp")
+		left = append(left, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(name), 0o755), os.WriteFile(name, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	signals, ended := launch(t, env, Config{}, func(context.Context, *Daemon) error { return nil })
+	signals <- syscall.SIGTERM
+	<-ended
+	for _, name := range left {
+		if _, err := os.Lstat(name); !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%s: got %v, want it gone", name, err)
+		}
+	}
+}

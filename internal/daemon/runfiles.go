@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/reserve"
+	"github.com/haobox/haobox/platform/tempfile"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -27,6 +28,13 @@ func Listen(ctx context.Context, env platform.Env, socket string) (l *transport.
 		return err
 	})
 	return l, err
+}
+
+// removeLeftovers removes the temporary files of a predecessor that was killed, such as a copy of cluster.conf.
+func (d *Daemon) removeLeftovers() {
+	for _, folder := range []string{"/etc/cluster", "/etc/corosync", "/run/haobox", "/var/lib/haobox"} {
+		tempfile.Sweep(d.Env.FS.Path(folder))
+	}
 }
 
 // writePIDFile writes the pid file, which is for people and scripts: nothing of ours reads it. It is not what keeps

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/renameio/v2"
-
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/reserve"
+	"github.com/haobox/haobox/platform/sizelimit"
+	"github.com/haobox/haobox/platform/tempfile"
 )
 
 // rooted is the real file system below a folder.
@@ -95,7 +95,12 @@ func (r rooted) ReadFile(name string) ([]byte, error) {
 	if strings.HasPrefix(name, "/proc/") || strings.HasPrefix(name, "/sys/") {
 		return platform.ReadKernelFile(r.Path(name))
 	}
-	return os.ReadFile(r.Path(name))
+	f, err := os.Open(r.Path(name))
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return sizelimit.OtherFile.ReadFile(f, f.Name())
 }
 
 func (r rooted) WriteFile(name string, data []byte, perm fs.FileMode) error {
@@ -108,26 +113,7 @@ func replaceFile(p string, data []byte, perm fs.FileMode) error {
 	if old, err := os.Lstat(p); err == nil && old.Mode().IsRegular() {
 		perm &= old.Mode()
 	}
-	// renameio.WriteFile would keep the old mode, whatever its options say.
-	f, err := renameio.NewPendingFile(p, renameio.WithStaticPermissions(perm), renameio.WithTempDir(filepath.Dir(p)))
-	if err != nil {
-		return err
-	}
-	defer f.Cleanup()
-	if _, err := f.Write(data); err != nil {
-		return err
-	}
-	if err := f.CloseAtomicallyReplace(); err != nil {
-		return err
-	}
-	// renameio syncs the file; the rename itself is safe only once the
-	// folder is on the disk.
-	dir, err := os.Open(filepath.Dir(p))
-	if err != nil {
-		return err
-	}
-	defer dir.Close()
-	return platform.SyncDir(dir)
+	return tempfile.Replace(p, data, perm)
 }
 
 func (r rooted) Stat(name string) (fs.FileInfo, error)      { return os.Stat(r.Path(name)) }

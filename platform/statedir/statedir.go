@@ -14,7 +14,6 @@ package statedir
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -24,18 +23,13 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
+	"github.com/haobox/haobox/platform/tempfile"
 )
-
-// MaxFile is the largest state file that is read, in bytes. Our choice: the largest
-// one written is under 300.
-const MaxFile = 4096
 
 const (
 	dirMode  = 0o700
 	fileMode = 0o600
-	// maxTries bounds the search for a free temporary name.
-	maxTries = 100
 )
 
 // fault is an error with a kind that callers in other packages ask for by
@@ -59,7 +53,7 @@ func unsafef(format string, args ...any) error {
 }
 
 // Dir is an open state folder. Safe for concurrent use, except that record
-// locks belong to the process and not to the Dir, and except as Replace says.
+// locks belong to the process and not to the Dir.
 type Dir struct {
 	f    *os.File
 	path string
@@ -131,8 +125,8 @@ func (d *Dir) Close() error { return d.f.Close() }
 func (d *Dir) Path(name string) string { return filepath.Join(d.path, name) }
 
 // Read returns the content and the time of the last change. A file that is a
-// link, not regular, not ours, linked twice, writable by others or larger
-// than MaxFile gives an error whose method Unsafe returns true; a missing one
+// link, not regular, not ours, linked twice, writable by others or too
+// large gives an error whose method Unsafe returns true; a missing one
 // gives fs.ErrNotExist.
 func (d *Dir) Read(name string) ([]byte, time.Time, error) {
 	f, err := d.open(name, unix.O_RDONLY)
@@ -144,10 +138,7 @@ func (d *Dir) Read(name string) ([]byte, time.Time, error) {
 	if err != nil {
 		return nil, time.Time{}, err
 	}
-	data, err := platform.ReadAtMost(f, MaxFile)
-	if errors.Is(err, platform.ErrTooLong) {
-		return nil, time.Time{}, unsafef("state file %s: larger than %d bytes", f.Name(), MaxFile)
-	}
+	data, err := sizelimit.KSYSState.ReadFile(f, f.Name())
 	return data, st.ModTime(), err
 }
 
@@ -171,8 +162,8 @@ func (d *Dir) checkFile(f *os.File) (fs.FileInfo, error) {
 		return nil, unsafef("state file %s: has %d links", f.Name(), st.Nlink)
 	case st.Mode&0o022 != 0:
 		return nil, unsafef("state file %s: writable by others, mode %o", f.Name(), st.Mode&0o777)
-	case info.Size() > MaxFile:
-		return nil, unsafef("state file %s: larger than %d bytes", f.Name(), MaxFile)
+	case info.Size() > int64(sizelimit.KSYSState.Max()):
+		return nil, unsafef("state file %s: %v", f.Name(), sizelimit.KSYSState.Err())
 	}
 	return info, nil
 }
@@ -192,34 +183,16 @@ func (d *Dir) Create(name string, data []byte) error {
 	return nil
 }
 
-// Replace gives a file new content by one rename, whatever was there. Several processes may replace a file at once.
-// Two goroutines of one process must not, because they would choose the same temporary name.
+// Replace gives a file new content by one rename, whatever was there. Several callers may replace a file at once.
 func (d *Dir) Replace(name string, data []byte) error {
-	var f *os.File
-	var err error
-	tmp := ""
-	for i := range maxTries {
-		tmp = "." + name + "." + strconv.Itoa(os.Getpid()) + "." + strconv.Itoa(i)
-		f, err = d.open(tmp, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL)
-		if !errors.Is(err, fs.ErrExist) {
-			break
-		}
-		// The file was left by a killed process that had the same process ID.
-		_ = d.Remove(tmp)
+	if !isEntry(name) {
+		return &fs.PathError{Op: "write", Path: d.Path(name), Err: fs.ErrInvalid}
 	}
-	if err != nil {
-		return err
-	}
-	if err := d.fill(f, data); err != nil {
-		_ = d.Remove(tmp)
-		return err
-	}
-	if err := unix.Renameat(d.fd(), tmp, d.fd(), name); err != nil {
-		_ = d.Remove(tmp)
-		return &os.LinkError{Op: "rename", Old: d.Path(tmp), New: d.Path(name), Err: err}
-	}
-	return platform.SyncDir(d.f)
+	return tempfile.ReplaceIn(d.f, name, data, fileMode)
 }
+
+// isEntry reports whether name stays inside the folder.
+func isEntry(name string) bool { return name != "" && !strings.ContainsRune(name, '/') }
 
 // fill writes, syncs and closes f.
 func (d *Dir) fill(f *os.File, data []byte) error {
@@ -289,7 +262,7 @@ func (d *Dir) Holder(name string) (note string, held bool, err error) {
 	if lk.Type == unix.F_UNLCK {
 		return "", false, nil
 	}
-	data, err := io.ReadAll(io.LimitReader(f, MaxFile))
+	data, err := sizelimit.KSYSState.Read(f)
 	return string(data), true, err
 }
 
@@ -298,7 +271,7 @@ func (d *Dir) fd() int { return int(d.f.Fd()) }
 // open opens a file of the folder without following a link and without
 // waiting for the other end of a FIFO.
 func (d *Dir) open(name string, flag int) (*os.File, error) {
-	if name == "" || strings.ContainsRune(name, '/') {
+	if !isEntry(name) {
 		return nil, &fs.PathError{Op: "open", Path: d.Path(name), Err: fs.ErrInvalid}
 	}
 	fd, err := retry(func() (int, error) {
@@ -385,12 +358,9 @@ func ReadTrusted(path string) ([]byte, error) {
 	case st.Mode&0o022 != 0:
 		return nil, unsafef("configuration %s: writable by others, mode %o", path, st.Mode&0o777)
 	}
-	data, err := platform.ReadAtMost(f, maxConfig)
-	if errors.Is(err, platform.ErrTooLong) {
-		return nil, unsafef("configuration %s: larger than %d bytes", path, maxConfig)
+	data, err := sizelimit.Settings.Read(f)
+	if errors.Is(err, sizelimit.ErrExceeded) {
+		return nil, unsafef("configuration %s: %v", path, err)
 	}
 	return data, err
 }
-
-// maxConfig is the largest configuration file that is read, in bytes. Our choice.
-const maxConfig = 64 << 10

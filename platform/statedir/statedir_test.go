@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/statedir"
 )
 
@@ -97,7 +98,7 @@ func TestRead_RefusesUnsafeFiles(t *testing.T) {
 			must(t, os.Chmod(p, 0o622))
 		}},
 		{"too large", func(t *testing.T, d *statedir.Dir, p string) {
-			must(t, os.WriteFile(p, bytes.Repeat([]byte("x"), statedir.MaxFile+1), 0o600))
+			must(t, os.WriteFile(p, bytes.Repeat([]byte("x"), sizelimit.KSYSState.Max()+1), 0o600))
 		}},
 		{"folder", func(t *testing.T, d *statedir.Dir, p string) { must(t, os.Mkdir(p, 0o700)) }},
 	} {

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/tempfile"
 )
 
 // FindGuest asks the hypervisor for this machine's name, and puts it into e.Guest. If no hypervisor can tell, e keeps
@@ -84,11 +85,10 @@ func (f Files) stage() (conf *config.Config, remove func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	dir, err := os.MkdirTemp("", "haobox-setup")
+	dir, remove, err := tempfile.Folder()
 	if err != nil {
 		return nil, nil, err
 	}
-	remove = func() { _ = os.RemoveAll(dir) }
 	conf.Doc.Root.Walk(func(e *xmldoc.Element) {
 		for _, a := range e.Attrs {
 			if name, named := secrets.Named(a.Value); named && f.Secrets[name] != "" {

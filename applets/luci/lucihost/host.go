@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/systemd"
+	"github.com/haobox/haobox/platform/tempfile"
 )
 
 // URLPrefix begins the line in which luci prints its address. The demo reads the address from that line.
@@ -63,6 +64,7 @@ func Serve(ctx context.Context, server *luci.Server, address, names string) erro
 	if env.Getenv("GOMEMLIMIT") == "" {
 		debug.SetMemoryLimit(240 << 20) // Garbage must not take luci beyond 300 MiB.
 	}
+	tempfile.Sweep(env.FS.Path(server.Dir))
 	l, err := net.Listen("tcp", address)
 	if err != nil {
 		return fmt.Errorf("%w; choose another [HOST]:PORT with --listen", err)

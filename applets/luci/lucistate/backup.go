@@ -21,12 +21,13 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/google/renameio/v2"
 	"golang.org/x/sys/unix"
 
 	"github.com/haobox/haobox/applets/luci"
 	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
+	"github.com/haobox/haobox/platform/tempfile"
 )
 
 // A backup is a tar file with gzip, which a passphrase encrypts. It has formatFile, and then the state folder.
@@ -37,12 +38,9 @@ const (
 	keyFile = "certs/privkey.pem"
 )
 
-// These limits of a backup are our choice. 1,000 clusters with all their versions have 51,000 files.
+// These limits of a backup are our choice.
 const (
-	maxFiles      = 200_000
-	maxFileSize   = 128 << 20
-	maxBackupSize = 1 << 30
-	maxName       = 1024
+	maxName = 1024
 	// maxPasses is how often a backup reads the files that have changed meanwhile.
 	maxPasses = 100
 )
@@ -67,13 +65,10 @@ type budget struct{ files, bytes int64 }
 
 func (b *budget) add(name string, size int64) error {
 	b.files, b.bytes = b.files+1, b.bytes+size
-	switch {
-	case size > maxFileSize:
-		return fmt.Errorf("%q has more than %d MiB", name, maxFileSize>>20)
-	case b.files > maxFiles || b.bytes > maxBackupSize:
-		return fmt.Errorf("there are more than %d files or %d MiB", maxFiles, maxBackupSize>>20)
+	if err := sizelimit.LuciBackupFile.Check(int(size)); err != nil {
+		return fmt.Errorf("%q is %w", name, err)
 	}
-	return nil
+	return cmp.Or(sizelimit.LuciBackupFiles.Check(int(b.files)), sizelimit.LuciBackup.Check(int(b.bytes)))
 }
 
 func unchanged(old, now fs.FileInfo) bool {
@@ -164,7 +159,7 @@ func unpack(from io.Reader) (files, error) {
 	}
 	// tar reads some headers by itself, so they need a limit too.
 	const overheadPerFile = 4 * maxName // for its headers, a long name, and padding
-	plain := io.LimitReader(z, maxBackupSize+maxFiles*overheadPerFile)
+	plain := io.LimitReader(z, int64(sizelimit.LuciBackup.Max()+sizelimit.LuciBackupFiles.Max()*overheadPerFile))
 	all, size, r := files{}, budget{}, tar.NewReader(plain)
 	for {
 		h, err := r.Next()
@@ -221,23 +216,6 @@ func checkTarget(env platform.Env, dir, file string) error {
 	return nil
 }
 
-// writeSecret replaces a file as a whole. Unlike FS.WriteFile, it does not keep the mode of the old one.
-func writeSecret(file string, text []byte) error {
-	f, err := renameio.NewPendingFile(file, renameio.WithStaticPermissions(0o600),
-		renameio.WithTempDir(path.Dir(file)))
-	if err != nil {
-		return err
-	}
-	defer f.Cleanup()
-	if _, err := f.Write(text); err != nil {
-		return err
-	}
-	if err := f.CloseAtomicallyReplace(); err != nil {
-		return err
-	}
-	return syncFolders(path.Dir(file))
-}
-
 // Backup writes the state in dir to file, or to standard output for "-". Root writes the file with its own rights.
 // It reads the folder with those of its owner, who could otherwise plant a link to a file that only root may read.
 func Backup(env platform.Env, dir, file string, protection passphrase.Source) error {
@@ -276,7 +254,8 @@ func Backup(env platform.Env, dir, file string, protection passphrase.Source) er
 			_, err = env.Stdout.Write(packed)
 			return err
 		}
-		return asUser(callerUID, callerGID, func() error { return writeSecret(env.FS.Path(file), packed) })
+		// FS.WriteFile would keep a stricter mode of the old file, with which its owner may be unable to read it.
+		return asUser(callerUID, callerGID, func() error { return tempfile.Replace(env.FS.Path(file), packed, 0o600) })
 	}
 	return asUser(int(owner.Uid), int(owner.Gid), func() error {
 		release, err := lockState(env, dir, syscall.LOCK_SH)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 func fill(t *testing.T, dir string, all map[string]string) {
@@ -92,7 +93,7 @@ func TestRestore_WritesOnlyTheFolder(t *testing.T) {
 		{with(tar.Header{Name: "device", Typeflag: tar.TypeChar}), "not a plain file"},
 		{with(tar.Header{Name: "pipe", Typeflag: tar.TypeFifo}), "not a plain file"},
 		{with(tar.Header{Name: "./" + keyFile}), "twice"},
-		{with(tar.Header{Name: "huge", Size: maxFileSize + 1}), "more than 128 MiB"},
+		{with(tar.Header{Name: "huge", Size: int64(sizelimit.LuciBackupFile.Max()) + 1}), "backup is 128 MiB"},
 		{with(tar.Header{Name: "users/new/below"}), "nothing was changed"},
 	} {
 		if err := Restore(env.WithStdin(tc.backup), "/state",
@@ -103,7 +104,9 @@ func TestRestore_WritesOnlyTheFolder(t *testing.T) {
 			t.Fatalf("%s, but (-before +after):\n%s", tc.why, diff)
 		}
 	}
-	for _, b := range []budget{{files: maxFiles}, {bytes: maxBackupSize}} {
+	for _, b := range []budget{
+		{files: int64(sizelimit.LuciBackupFiles.Max())}, {bytes: int64(sizelimit.LuciBackup.Max())},
+	} {
 		if b.add("last", 1) == nil {
 			t.Errorf("%+v is within the limits", b)
 		}

@@ -12,12 +12,12 @@ import (
 	"io"
 	"io/fs"
 	"net"
-	"os"
 	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/tempfile"
 )
 
 const (
@@ -46,11 +46,11 @@ func (s System) pam(ctx context.Context, service, user, password string) (bool, 
 	if len(user) > maxSASLField || len(password) > maxSASLField {
 		return false, nil
 	}
-	dir, err := os.MkdirTemp("", "luci")
+	dir, remove, err := tempfile.Folder()
 	if err != nil {
 		return false, fmt.Errorf("make a directory for saslauthd: %w", err)
 	}
-	defer os.RemoveAll(dir)
+	defer remove()
 	ctx, stop := context.WithTimeout(ctx, passwordLimit)
 	defer stop()
 	// saslauthd puts its socket "mux" into the folder of -m. -n 1 starts one worker, and -d keeps it in the
