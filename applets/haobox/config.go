@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -24,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // configCommands are those verbs of "haobox config" that show and change cluster.conf as a whole.
@@ -101,7 +101,7 @@ func (cc configCommands) readFile(name string) (*xmldoc.Document, error) {
 	var err error
 	if name == "-" {
 		name = "standard input"
-		text, err = io.ReadAll(io.LimitReader(cc.env.Stdin, xmldoc.MaxSize+1))
+		text, err = sizelimit.Config.Read(cc.env.Stdin)
 	} else {
 		text, err = config.Read(cc.env.FS, name)
 	}

@@ -12,6 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/haobox/haobox/platform/rapidtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // paperClcmd is the paper's figure 5 as printed.
@@ -166,7 +167,7 @@ func TestConfigXML_Refused(t *testing.T) {
 	}{
 		{"document type", "<!DOCTYPE k><k>" + good + "</k>", ErrXMLDeclaration},
 		{"entity", "<!DOCTYPE k [<!ENTITY a 'b'>]><k>" + good + "</k>", ErrXMLDeclaration},
-		{"too large", "<k>" + good + strings.Repeat(" ", MaxConfigXML) + "</k>", ErrXMLTooLarge},
+		{"too large", "<k>" + good + strings.Repeat(" ", sizelimit.KSYSConfig.Max()) + "</k>", ErrXMLTooLarge},
 		{"not closed", "<k>" + good, ErrXMLSyntax},
 		{"crossed", "<k><a></k></a>", ErrXMLSyntax},
 		{"no cluster", "<k/>", ErrXMLUnknown},

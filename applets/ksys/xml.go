@@ -13,15 +13,14 @@ import (
 	"io"
 	"slices"
 	"strings"
-)
 
-// MaxConfigXML is the largest ksysmgr.xml that is read, in bytes. Our choice.
-const MaxConfigXML = 1 << 20
+	"github.com/haobox/haobox/platform/sizelimit"
+)
 
 // The faults of ksysmgr.xml.
 var (
 	// ErrXMLTooLarge and ErrXMLDeclaration mean that the file was refused before it was parsed.
-	ErrXMLTooLarge    = errors.New("larger than 1 MiB")
+	ErrXMLTooLarge    = sizelimit.KSYSConfig.Err()
 	ErrXMLDeclaration = errors.New("has a document type or entity declaration")
 	// ErrXMLSyntax means that the file is not well-formed.
 	ErrXMLSyntax = errors.New("not well-formed XML")
@@ -113,7 +112,7 @@ func EditConfigXML(data []byte, name, typ string) ([]byte, error) {
 
 // locate finds the one cluster element and the places of its values.
 func locate(data []byte) (xmlValues, error) {
-	if len(data) > MaxConfigXML {
+	if len(data) > sizelimit.KSYSConfig.Max() {
 		return xmlValues{}, ErrXMLTooLarge
 	}
 	d := xml.NewDecoder(bytes.NewReader(data))

@@ -30,6 +30,8 @@ import (
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // OIDC describes a provider of OpenID Connect, and how luci is registered there.
@@ -60,8 +62,7 @@ const (
 	// flowLimit is the time that a person has at the provider.
 	flowLimit = 10 * time.Minute
 	// providerLimit bounds a request to the provider, and maxProviderAnswer its answer, in bytes.
-	providerLimit     = 10 * time.Second
-	maxProviderAnswer = 1 << 20
+	providerLimit = 10 * time.Second
 	// providerPause is the time between two searches for a provider that is down, and between two warnings.
 	providerPause = 10 * time.Second
 	// maxExchanges bounds the requests to the provider that strangers can cause at a time.
@@ -103,7 +104,7 @@ func (g httpsOnly) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	res, err := g.RoundTripper.RoundTrip(req)
 	if err == nil {
-		res.Body = http.MaxBytesReader(nil, res.Body, maxProviderAnswer)
+		res.Body = sizelimit.ProviderReply.Body(res.Body)
 	}
 	return res, err
 }

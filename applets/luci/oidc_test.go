@@ -20,6 +20,8 @@ import (
 	"github.com/coreos/go-oidc/v3/oidc"
 	"github.com/coreos/go-oidc/v3/oidc/oidctest"
 	"golang.org/x/oauth2"
+
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // fakeProvider vouches for whatever the test wants, and takes a code any number of times.
@@ -136,8 +138,10 @@ func TestOIDC_RefusesForgedAndForeignTokens(t *testing.T) {
 		"no nonce":            func() { p.claims = claims{"nonce": nil} },
 		"nobody":              func() { p.claims = claims{"sub": ""} },
 		"expired":             func() { p.claims = claims{"exp": c.clock.Now().Unix() - 1} },
-		"too large":           func() { p.claims = claims{"more": strings.Repeat("x", maxProviderAnswer)} },
-		"no token":            func() { p.forge = func(string) string { return "" } },
+		"too large": func() {
+			p.claims = claims{"more": strings.Repeat("x", sizelimit.ProviderReply.Max())}
+		},
+		"no token": func() { p.forge = func(string) string { return "" } },
 		"not signed": func() {
 			p.forge = func(c string) string { return encode(`{"alg":"none"}`) + "." + encode(c) + "." }
 		},

@@ -5,6 +5,7 @@ package ricci
 
 import (
 	"bufio"
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -12,26 +13,11 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
-// Limits for what a peer sends. Our choice: the original had none, and a large
-// cluster.conf overflowed its stack.
-const (
-	// MaxMessage is the largest document in bytes, MaxFirst that of a client that
-	// has not authenticated.
-	MaxMessage = 8 << 20
-	MaxFirst   = 64 << 10
-	// MaxDepth is the nesting of elements, MaxElements their number, MaxAttrs the
-	// number of attributes of one.
-	MaxDepth    = 64
-	MaxElements = 20000
-	MaxAttrs    = 256
-	// maxMarks counts the characters that each make the parser allocate: <, = and line ends.
-	maxMarks = 10 * MaxElements
-)
-
-// ErrLimit is a document that goes beyond one of the limits.
-var ErrLimit = errors.New("the message is too large")
+// ErrLimit is an answer that goes beyond what a console keeps in memory.
+var ErrLimit = fmt.Errorf("the message is %w", sizelimit.ErrExceeded)
 
 // Conn is a connection with one document after the other, in both directions,
 // and nothing between them: a message ends where its root element does. It is
@@ -50,9 +36,9 @@ func (c *Conn) Send(e *xmldoc.Element) error {
 	return err
 }
 
-// Receive reads the next document, of at most limit bytes, and returns its root.
+// Receive reads the next document, which must be within limit, and returns its root.
 // The error is io.EOF if the peer ended the connection between two documents.
-func (c *Conn) Receive(limit int) (*xmldoc.Element, error) {
+func (c *Conn) Receive(limit sizelimit.Limit) (*xmldoc.Element, error) {
 	// Skip the white space after the last document, so that the end of the connection here is a plain io.EOF.
 	for {
 		b, err := c.r.ReadByte()
@@ -80,7 +66,7 @@ func (c *Conn) Receive(limit int) (*xmldoc.Element, error) {
 
 // Hello reads the server's greeting. An answer has the same form, so Do uses it too.
 func (c *Conn) Hello() (*Answer, error) {
-	e, err := c.Receive(MaxMessage)
+	e, err := c.Receive(sizelimit.RicciMessage)
 	if err != nil {
 		return nil, err
 	}
@@ -104,21 +90,21 @@ func (c *Conn) Do(r *Request) (*Answer, error) {
 // bytes from an io.ByteReader.
 type message struct {
 	r     *bufio.Reader
-	text  []byte // what has been read
-	limit int    // the most bytes that text may have
-	marks int    // counts toward maxMarks
+	text  []byte          // what has been read
+	limit sizelimit.Limit // for text
+	marks int             // counts the characters that each make the parser allocate: <, = and line ends
 }
 
 func (m *message) ReadByte() (byte, error) {
-	if len(m.text) >= m.limit {
-		return 0, fmt.Errorf("%w: more than %d bytes", ErrLimit, m.limit)
+	if err := m.limit.Check(len(m.text) + 1); err != nil {
+		return 0, err
 	}
 	b, err := m.r.ReadByte()
 	switch b {
 	case '<', '=', '\n':
 		m.marks++
-		if m.marks > maxMarks {
-			return 0, fmt.Errorf("%w: more than %d tags, attributes and lines", ErrLimit, maxMarks)
+		if err := sizelimit.RicciMarks.Check(m.marks); err != nil {
+			return 0, err
 		}
 	}
 	if err == nil {
@@ -145,10 +131,10 @@ func (m *message) read() error {
 		case xml.StartElement:
 			depth++
 			elements++
-			tooLarge := depth > MaxDepth || elements > MaxElements || len(t.Attr) > MaxAttrs
-			if tooLarge {
-				return fmt.Errorf("%w: at most %d elements, nested %d deep, with %d attributes each",
-					ErrLimit, MaxElements, MaxDepth, MaxAttrs)
+			err := cmp.Or(sizelimit.XMLDepth.Check(depth), sizelimit.RicciElements.Check(elements),
+				sizelimit.XMLAttributes.Check(len(t.Attr)))
+			if err != nil {
+				return err
 			}
 		case xml.EndElement:
 			depth--

@@ -231,7 +231,7 @@ func (a *Answer) Element() *xmldoc.Element {
 // dismissed this client.
 func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 	if e.Name != "ricci" {
-		return nil, dismissal(e.Name)
+		return nil, dismissal(e)
 	}
 	a := &Answer{Hello: Hello{
 		Authenticated: e.Get("authenticated") == "true",
@@ -254,9 +254,12 @@ func ParseAnswer(e *xmldoc.Element) (*Answer, error) {
 	return a, nil
 }
 
+// ReasonAttr is the attribute of <bye> that names the limit which a request has exceeded.
+const ReasonAttr = "haobox_reason"
+
 // dismissal explains a document with which a server ends the conversation, by the name of its root.
-func dismissal(name string) error {
-	switch name {
+func dismissal(e *xmldoc.Element) error {
+	switch e.Name {
 	case "SSL_required":
 		return errors.New("ricci requires TLS")
 	case "Clients_SSL_certificate_required":
@@ -264,7 +267,10 @@ func dismissal(name string) error {
 	case "Timeout_reached_without_valid_XML_request":
 		return errors.New("ricci waited too long for a request")
 	case "bye":
+		if reason := e.Get(ReasonAttr); reason != "" {
+			return fmt.Errorf("ricci closed the connection: %.200q", reason)
+		}
 		return errors.New("ricci closed the connection")
 	}
-	return fmt.Errorf("this is not ricci: it answers with <%.40s>", name)
+	return fmt.Errorf("this is not ricci: it answers with <%.40s>", e.Name)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // pipe reads from one place and writes to another.
@@ -20,7 +21,7 @@ type pipe struct {
 
 func receive(t *testing.T, text string) *xmldoc.Element {
 	t.Helper()
-	e, err := NewConn(pipe{Reader: strings.NewReader(text)}).Receive(MaxMessage)
+	e, err := NewConn(pipe{Reader: strings.NewReader(text)}).Receive(sizelimit.RicciMessage)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -84,7 +85,7 @@ func TestConversation(t *testing.T) {
 	}
 
 	server := NewConn(&wire)
-	e, err := server.Receive(MaxFirst)
+	e, err := server.Receive(sizelimit.RicciFirst)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -100,14 +101,14 @@ func TestConversation(t *testing.T) {
 	if got := vars.String("odd"); got != "\ufffd\ufffd<\"\n" {
 		t.Errorf("odd characters arrive as %q", got)
 	}
-	if e, err = server.Receive(MaxFirst); err != nil {
+	if e, err = server.Receive(sizelimit.RicciFirst); err != nil {
 		t.Fatal(err)
 	}
 	r, code = ParseRequest(e)
 	if code != OK || r.BatchID != 12 {
 		t.Errorf("got batch %d, code %d", r.BatchID, code)
 	}
-	if _, err := server.Receive(MaxFirst); err != io.EOF {
+	if _, err := server.Receive(sizelimit.RicciFirst); err != io.EOF {
 		t.Errorf("at the end: %v", err)
 	}
 }
@@ -155,18 +156,18 @@ func TestReceive_Refuses(t *testing.T) {
 		{"an entity without a type", `<a>&x;</a>`},
 		{"another encoding", `<?xml version="1.0" encoding="UTF-16"?><a/>`},
 		{"bytes that are not UTF-8", "<a b=\"\xff\"/>"},
-		{"depth", strings.Repeat("<a>", MaxDepth+1)},
-		{"many elements", "<a>" + strings.Repeat("<a/>", MaxElements)},
-		{"many attributes", "<a" + strings.Repeat(` b=""`, MaxAttrs+1) + ">"},
-		{"length", "<a>" + strings.Repeat(" ", MaxFirst)},
-		{"a length without a tag", strings.Repeat("x", MaxFirst+1)},
+		{"depth", strings.Repeat("<a>", sizelimit.XMLDepth.Max()+1)},
+		{"many elements", "<a>" + strings.Repeat("<a/>", sizelimit.RicciElements.Max())},
+		{"many attributes", "<a" + strings.Repeat(` b=""`, sizelimit.XMLAttributes.Max()+1) + ">"},
+		{"length", "<a>" + strings.Repeat(" ", sizelimit.RicciFirst.Max())},
+		{"a length without a tag", strings.Repeat("x", sizelimit.RicciFirst.Max()+1)},
 		{"half a message", "<a>"},
 		{"end tags that do not match", "<a></b>"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			if e, err := NewConn(pipe{Reader: strings.NewReader(tc.text)}).
-				Receive(MaxFirst); err == nil || err == io.EOF {
+				Receive(sizelimit.RicciFirst); err == nil || err == io.EOF {
 				t.Errorf("got <%s>, %v", e.Name, err)
 			}
 		})
@@ -184,7 +185,7 @@ func FuzzReceive(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		in := NewConn(pipe{Reader: bytes.NewReader(data)})
 		for {
-			e, err := in.Receive(MaxFirst)
+			e, err := in.Receive(sizelimit.RicciFirst)
 			if err != nil {
 				return
 			}
@@ -201,7 +202,7 @@ func FuzzReceive(f *testing.F) {
 				t.Fatal(err)
 			}
 			first := wire.String()
-			again, err := c.Receive(16 * MaxFirst)
+			again, err := c.Receive(sizelimit.RicciMessage)
 			if err != nil {
 				t.Fatalf("our own text: %v\n%s", err, first)
 			}

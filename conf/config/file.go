@@ -2,23 +2,16 @@ package config
 
 import (
 	"fmt"
-	"io"
 	"io/fs"
 	"path"
 
-	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
-// Read reads a file for Parse. It stops one byte after the size that Parse accepts, so that Parse reports a file
-// that is too long, and an endless device does no harm.
+// Read reads a file for Parse.
 func Read(fsys platform.FS, name string) ([]byte, error) {
-	f, err := fsys.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, xmldoc.MaxSize+1))
+	return platform.ReadFileAtMost(fsys, name, sizelimit.Config)
 }
 
 // maxLinks is how many symlinks Target follows: as many as the kernel,

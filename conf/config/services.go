@@ -21,19 +21,25 @@ var nonFatalSections = []string{"rm", "logging", "dlm", "gfs_controld", "group",
 // only that service; see Config.Services.
 func (r *Report) FirstFatal() *Issue { return r.firstFatal }
 
-// firstFatal finds the issue that Report.FirstFatal returns. The capacity of a node and its <attribute> elements only
-// influence where services are placed, so their faults are not fatal although they are below <clusternodes>.
+// firstFatal finds the issue that Report.FirstFatal returns.
 func (v *validator) firstFatal() *Issue {
-	for _, i := range v.issues {
-		isCapacity := i.elem.Name == "clusternode" && i.attr == "capacity"
-		onlyPlacement := i.elem.Name == "attribute" || isCapacity
-		harmless := onlyPlacement || i.WrongMachine || slices.Contains(nonFatalSections, i.Section())
-		if i.Level == finding.Bad && !harmless {
-			i.place(xmldoc.Paths{}) // This fills in its XPath and its line.
-			return &i
-		}
+	at := slices.IndexFunc(v.issues, Issue.isFatal)
+	if at < 0 {
+		return nil
 	}
-	return nil
+	i := v.issues[at]
+	i.place(xmldoc.Paths{}) // This fills in its XPath and its line.
+	return &i
+}
+
+// isFatal reports whether the issue must keep daemons from starting. The capacity of a node and its <attribute>
+// elements only influence where services are placed, so their faults are not fatal although they are below
+// <clusternodes>.
+func (i Issue) isFatal() bool {
+	isCapacity := i.elem.Name == "clusternode" && i.attr == "capacity"
+	onlyPlacement := i.elem.Name == "attribute" || isCapacity
+	harmless := onlyPlacement || i.WrongMachine || slices.Contains(nonFatalSections, i.Section())
+	return i.Level == finding.Bad && !harmless
 }
 
 // Joinable reports whether a node may join the cluster with this file.
@@ -77,11 +83,14 @@ func (c *Config) Services(rules resource.Rules) (*resource.Set, []LeftOut) {
 		if slices.ContainsFunc(cut, shared) {
 			cut = slices.DeleteFunc(cut, func(f fault) bool { return !shared(f) })
 		}
+		paths := xmldoc.Paths{}
 		for _, f := range cut {
 			if !shared(f) {
-				f.why.place(xmldoc.Paths{})
+				f.why.place(paths)
 				out = append(out, LeftOut{f.elem.Name + ":" + f.elem.Get("name"), f.why})
 			}
+		}
+		for _, f := range cut {
 			f.elem.Parent.Remove(f.elem)
 		}
 	}
@@ -98,6 +107,7 @@ type fault struct {
 // ignored, such as an unknown attribute, leaves its service running, as in the original rgmanager. A faulty health
 // check must not stop its service either.
 func (v *validator) faulty() (out []fault) {
+	listed := map[*xmldoc.Element]bool{}
 	for _, i := range v.issues {
 		runsAnyway := i.Level == finding.Warning || i.ignored || i.elem.Name == resource.HealthCheckElement
 		if runsAnyway {
@@ -115,7 +125,8 @@ func (v *validator) faulty() (out []fault) {
 		if e.Parent.Name == "rm" && v.opt.Rules.Find(e.Name) == nil && !e.Has("name") {
 			continue // e is not a resource type, so the fault is in a failover domain or an event.
 		}
-		if !slices.ContainsFunc(out, func(f fault) bool { return f.elem == e }) {
+		if !listed[e] {
+			listed[e] = true
 			out = append(out, fault{e, i})
 		}
 	}

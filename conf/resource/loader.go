@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/conf"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -17,8 +18,6 @@ const (
 	// MetadataLimit is the longest time an agent gets to print its metadata. Our choice: a shell agent needs about 20
 	// ms, and the rgmanager of RHEL 6 waits forever.
 	MetadataLimit = 10 * time.Second
-	// MetadataSize is the longest metadata that is read, in bytes. Our choice.
-	MetadataSize = 1 << 20
 )
 
 // LoadRules asks every agent in dir for its metadata, in the order of the directory, and returns the rules, which
@@ -84,7 +83,7 @@ func metadata(ctx context.Context, fsys platform.FS, runner platform.Runner, fil
 			return text
 		}
 	}
-	out := platform.Head{Limit: MetadataSize}
+	out := platform.Head{Limit: sizelimit.Metadata.Max()}
 	res, err := runner.Run(ctx, platform.Cmd{
 		Path: fsys.Path(file), Args: []string{file, "meta-data"}, Env: env, Stdout: &out, Limit: MetadataLimit,
 	})

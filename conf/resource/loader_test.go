@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 	"github.com/haobox/haobox/platform/rapidtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 func TestLoadRules_GarbageGivesNoRule(t *testing.T) {
@@ -30,7 +31,7 @@ func TestLoadRules_GarbageGivesNoRule(t *testing.T) {
 	programs := map[string]platformtest.Program{
 		"a-garbage.sh": {Stdout: "\x00\xff<<< not metadata"},
 		"b-silent.sh":  {},
-		"c-huge.sh": {Stdout: "<resource-agent name='huge'>" + strings.Repeat(" ", MetadataSize) +
+		"c-huge.sh": {Stdout: "<resource-agent name='huge'>" + strings.Repeat(" ", sizelimit.Metadata.Max()) +
 			"</resource-agent>"},
 		"d-slow.sh":   {Stdout: "<resource-agent name='slow'/>", Result: platform.Result{TimedOut: true}},
 		"e-reserved":  {Stdout: "<resource-agent name='action'/>"},

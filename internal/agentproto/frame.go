@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // URL is the vendor's address in the metadata of our agents.
@@ -145,8 +146,8 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 			return "", nil
 		}
 		// The script's standard error is discarded, because the Runner of a daemon in a sandbox would mix it into the
-		// password. Head keeps only the beginning of the output.
-		out := platform.Head{Limit: 64 << 10}
+		// password.
+		out := platform.Head{Limit: sizelimit.Password.Max()}
 		res, err := env.Runner.Run(ctx, platform.Cmd{
 			Path: "/bin/sh", Args: []string{"sh", "-c", "exec 2>/dev/null; " + script}, Stdout: &out,
 			Env: env.Environ(), Limit: v.scale(PasswordScriptLimit),
@@ -160,10 +161,12 @@ func Password(ctx context.Context, env platform.Env, v *Values, action string) (
 				phrase.Duration(v.scale(PasswordScriptLimit))))
 		case !res.OK():
 			return "", usagef("Failed: password_script exited with status %d; run it by hand to see why", res.ExitCode)
+		case out.Dropped():
+			return "", usagef("Failed: the output of password_script is %v", sizelimit.Password.Err())
 		}
 		password = strings.TrimRight(platform.Text([]byte(out.String())), " \t\r\n")
 	case file != "":
-		text, err := env.FS.ReadFile(file)
+		text, err := platform.ReadFileAtMost(env.FS, file, sizelimit.Password)
 		if err != nil {
 			return "", usagef("Failed: cannot read password_file: %v", err)
 		}

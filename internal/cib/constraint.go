@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // This file reads Pacemaker's constraints. One constraint can name many resources, through resource sets, tags,
@@ -54,9 +55,6 @@ type Order struct {
 	// Symmetrical says that the opposite actions have the opposite order.
 	Symmetrical bool
 }
-
-// maxPairs bounds what sets and tags expand to. Ours: the largest CIB among Pacemaker's tests has a tenth of it.
-const maxPairs = 100000
 
 // set is a resource_set, or one side of a constraint without sets.
 type set struct {
@@ -134,8 +132,8 @@ func (c *CIB) sets(e *xmldoc.Element) (all []set) {
 
 // pairs calls add for each of a with each of b.
 func (c *CIB) pairs(e *xmldoc.Element, a, b []*Resource, add func(x, y *Resource)) {
-	if len(c.Colocations)+len(c.Orders)+len(a)*len(b) > maxPairs {
-		c.fault(e, "the constraints relate more than %d pairs of resources", maxPairs)
+	if err := sizelimit.CIBPairs.Check(len(c.Colocations) + len(c.Orders) + len(a)*len(b)); err != nil {
+		c.fault(e, "its sets are %v", err)
 		return
 	}
 	for _, x := range a {

@@ -29,6 +29,7 @@ import (
 	"github.com/haobox/haobox/internal/util/webproxy"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -39,7 +40,7 @@ const (
 	alertEndLimit = time.Second
 	// alertJoinPause is the time between attempts to join the group.
 	alertJoinPause = 5 * time.Second
-	// maxAlertAnswer bounds a webhook's header and what is kept of a program's output, in bytes.
+	// maxAlertAnswer bounds what is kept of a program's output, in bytes.
 	maxAlertAnswer = 64 << 10
 )
 
@@ -325,7 +326,7 @@ var defaultPorts = map[string]string{"http": "80", "https": "443", "socks5": "10
 // roundTrip sends one request on a connection of its own, and follows no redirect. proxy may be nil. ca is only for
 // the webhook; a proxy with TLS needs a certificate that the system trusts.
 func roundTrip(req *http.Request, ca string, proxy *url.URL) (status int, err error) {
-	client := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: maxAlertAnswer}
+	client := &http.Transport{DisableKeepAlives: true, MaxResponseHeaderBytes: int64(sizelimit.ReplyHeaders.Max())}
 	// The dialer below connects to the first hop, with TLS if that needs it. Behind a proxy, net/http makes the TLS
 	// connection to the webhook itself.
 	firstHop, trust := req.URL, transport.ClientTLS{CAFile: ca}

@@ -10,7 +10,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -19,13 +18,12 @@ import (
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
 // Limits of our own choice.
 const (
-	// maxAnswer bounds an answer, in bytes. A list of 85 partitions has about 20 KiB.
-	maxAnswer = 4 << 20
 	// maxMessage is how many characters of the HMC's text an error shows.
 	maxMessage = 200
 	// retryPause is the time between two attempts to connect or to ask.
@@ -144,7 +142,7 @@ func (r *request) askAt(ctx context.Context, c console, do func(*session) error)
 	c.dialer.LookUp(ctx, agentproto.AddressBook(r.env, agentproto.LookupLimit(r.values), r.warn))
 	s := &session{request: r, console: c}
 	// A Transport by itself follows no redirect and uses no proxy, so the password goes only to this address.
-	s.client = &http.Transport{DialTLSContext: s.dial}
+	s.client = &http.Transport{DialTLSContext: s.dial, MaxResponseHeaderBytes: int64(sizelimit.ReplyHeaders.Max())}
 	defer s.client.CloseIdleConnections()
 	err := s.logOn(ctx)
 	if err != nil {
@@ -270,7 +268,7 @@ func (s *session) roundTrip(req *http.Request) (status int, text []byte, err err
 		return 0, nil, err
 	}
 	defer res.Body.Close()
-	text, err = io.ReadAll(io.LimitReader(res.Body, maxAnswer)) // A longer one is cut, and then is not JSON.
+	text, err = sizelimit.HMCReply.Read(res.Body)
 	return res.StatusCode, text, err
 }
 

@@ -27,12 +27,12 @@ import (
 	"github.com/haobox/haobox/internal/util/parallel"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
-	// minPacket and maxPacket bound the length of a message, in bytes. Source: libvirt.org/kbase/internals/rpc.html.
+	// minPacket is the least length of a message, in bytes. Source: libvirt.org/kbase/internals/rpc.html.
 	minPacket = 28
-	maxPacket = 32<<20 + 4
 	// jobLimit bounds the question for a guest's job, which waits behind any other call to a QEMU that hangs. Ours.
 	jobLimit = time.Second
 	// needResults makes ConnectListAllDomains return the guests, and not only their number.
@@ -203,8 +203,11 @@ func (p *packets) nextLength() (int, error) {
 		return 0, err
 	}
 	length := binary.BigEndian.Uint32(head)
-	if length < minPacket || length > maxPacket {
+	if length < minPacket {
 		return 0, errors.New("the server is not libvirt")
+	}
+	if err := sizelimit.LibvirtReply.Check(int(length) - len(head)); err != nil {
+		return 0, fmt.Errorf("the server is not libvirt, or its reply is %w", err)
 	}
 	return int(length), nil
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 func hostsOf(input string) ([]Host, error) {
@@ -118,7 +119,7 @@ func FuzzPackets(f *testing.F) {
 		}
 		for len(passed) > 0 {
 			length := int(binary.BigEndian.Uint32(passed))
-			if length < minPacket || length > maxPacket {
+			if length < minPacket || int(length) > sizelimit.LibvirtReply.Max() {
 				t.Fatalf("passed the length %d", length)
 			}
 			passed = passed[min(length, len(passed)):]

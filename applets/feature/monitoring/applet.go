@@ -5,7 +5,6 @@ package monitoring
 import (
 	"context"
 	"encoding/json"
-	"io"
 
 	"github.com/urfave/cli/v2"
 
@@ -15,6 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/internal/daemon/alert"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // Feature gives the cluster's status and alerts to snmpd.
@@ -28,9 +28,6 @@ const summary = "provide the cluster's status and alerts to snmpd"
 // trapName is a second name of the applet. Called by that name, it sends one alert as a trap, and exits. An option
 // could not select that, because the program of an alert gets no arguments.
 const trapName = "haobox-snmptrap"
-
-// maxAlert bounds the input of haobox-snmptrap, in bytes. Our choice.
-const maxAlert = 1 << 20
 
 func run(ctx context.Context, env platform.Env, args []string) error {
 	var socket string
@@ -53,7 +50,7 @@ func run(ctx context.Context, env platform.Env, args []string) error {
 // trap reads one alert as JSON from standard input, and hands it to snmpd.
 func trap(ctx context.Context, env platform.Env, socket string) error {
 	var n alert.Notification
-	if err := json.NewDecoder(io.LimitReader(env.Stdin, maxAlert)).Decode(&n); err != nil {
+	if err := json.NewDecoder(sizelimit.Alert.Reader(env.Stdin)).Decode(&n); err != nil {
 		return cmdline.Fail(`%s: read an alert from standard input: %v; "haobox alert test" sends one`, trapName, err)
 	}
 	if err := snmp.Trap(ctx, env, socket, n); err != nil {

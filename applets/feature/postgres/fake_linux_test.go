@@ -509,7 +509,7 @@ func (f *fakeNode) command(line string, args []string) string {
 		f.put(dir+"/postgresql.conf", "# of n2\n")
 	case has("system_identifier"):
 		return fmt.Sprintf("7|15|%v|%d|%X|%s|", f.upstream.end(), smallSegment, id,
-			f.upstreamBytes("pg_wal/"+historyName(id), 0, maxConf))
+			f.upstreamBytes("pg_wal/"+historyName(id), 0, int(maxConf)))
 	case has("pg_create_physical_replication_slot"):
 		f.note("slot")
 	case has("IS NOT NULL OR pg_current_wal_flush_lsn()"):

@@ -12,6 +12,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -30,8 +32,6 @@ const (
 	pollPause = 2 * time.Millisecond
 	// pollInterval is the longest pause of poll. Our choice.
 	pollInterval = 100 * time.Millisecond
-	// maxConf is the largest file of settings that is read, in bytes. Our choice.
-	maxConf = 4 << 20
 	// socketFolder is where the packages of Debian and Red Hat keep the server's sockets.
 	socketFolder = "/var/run/postgresql"
 )
@@ -132,3 +132,6 @@ func (p instance) stop(ctx context.Context) error {
 	_ = p.call.Env.FS.Remove(p.passFile())
 	return nil
 }
+
+// maxConf is the largest file of settings that is read, in bytes.
+var maxConf = int64(sizelimit.ServerConfig.Max())

@@ -162,7 +162,7 @@ func (d dataDir) writeLocalFiles(dir string, files []localFile) error {
 }
 
 // maxSavedFiles is the largest savedFiles that is read, in bytes. Our choice.
-const maxSavedFiles = 16 * maxConf
+var maxSavedFiles = 16 * maxConf
 
 // savedFiles returns the path of the file that keeps the localFiles while a rewind or a rebuild is unfinished.
 func (d dataDir) savedFiles() string { return d.sibling(".settings/files.json") }

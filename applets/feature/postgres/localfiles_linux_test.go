@@ -9,7 +9,7 @@ import (
 func TestReadLocalFiles_WarnsOfWhatItLeavesOut(t *testing.T) {
 	t.Parallel()
 	withFakeNode(t, func(f *fakeNode) {
-		f.put(fakeData+"/pg_hba.conf", strings.Repeat("#", maxConf+1))
+		f.put(fakeData+"/pg_hba.conf", strings.Repeat("#", int(maxConf)+1))
 		f.put(fakeData+"/"+autoConf, "port = 1\n")
 		f.parts("start").dir.readLocalFiles()
 		log := fmt.Sprint(f.log)

@@ -1,6 +1,10 @@
 package smapi
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/haobox/haobox/platform/sizelimit"
+)
 
 // The functions of the API that this package knows.
 const (
@@ -56,10 +60,7 @@ type Function struct {
 	MaxOutput int
 }
 
-const (
-	smallOutput = 1 << 20
-	largeOutput = 16 << 20
-)
+var smallOutput, largeOutput = sizelimit.SMAPIReply.Max(), sizelimit.SMAPIList.Max()
 
 // Functions returns all known functions, sorted by name. The caller must not change them.
 func Functions() []Function { return functions }

@@ -13,6 +13,7 @@ import (
 	"github.com/goccy/go-yaml/token"
 
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // This file is a small YAML reader without reflection. The caller describes a mapping as a list of fields, each with a
@@ -42,9 +43,8 @@ type field struct {
 
 // parse returns the root of text, nil if it is empty.
 func (r *reader) parse(text []byte) ast.Node {
-	if len(text) > maxFile {
-		r.errs = append(r.errs,
-			fmt.Errorf("%s: %w: it has %d bytes, more than %d", r.name, ErrConfigFile, len(text), maxFile))
+	if err := sizelimit.Settings.Check(len(text)); err != nil {
+		r.errs = append(r.errs, fmt.Errorf("%s: %w: %w", r.name, ErrConfigFile, err))
 		return nil
 	}
 	file, err := parser.ParseBytes(text, 0)
@@ -294,6 +294,3 @@ func (r *reader) strings(to *[]string) setter {
 
 // ErrConfigFile is the cause of every error about a configuration file.
 var ErrConfigFile = errors.New("bad configuration")
-
-// maxFile bounds a configuration file in bytes: our choice.
-const maxFile = 1 << 20

@@ -19,6 +19,7 @@ import (
 
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -29,9 +30,8 @@ const (
 	metadataGrace = 100 * time.Millisecond
 	// metadataRetry is how long Switches does not ask again after a failure. Ours: an attempt should wait only once.
 	metadataRetry = time.Minute
-	// maxProgram is how many bytes of an agent's file are read, and maxMetadata how many of its metadata. Our choice.
-	maxProgram  = 16 << 20
-	maxMetadata = 1 << 20
+	// maxProgram is how many bytes of an agent's file are read. Our choice.
+	maxProgram = 16 << 20
 )
 
 // metadataCache has a cachedMetadata for each agent's file. The proofs fill it, so that fencing rarely has to ask.
@@ -114,10 +114,13 @@ func askMetadata(ctx context.Context, env platform.Env, file, agent string, limi
 	if !holdsMetadata && !usesLibrary {
 		return "", nil
 	}
-	out := platform.Head{Limit: maxMetadata}
+	out := platform.Head{Limit: sizelimit.Metadata.Max()}
 	res, err := env.Runner.Run(ctx, platform.Cmd{Path: file, Args: []string{agent, "-o", "metadata"},
 		Stdin: strings.NewReader("action=metadata\n"), Stdout: &out, Limit: limit, Grace: metadataGrace,
 		Contained: true})
+	if err == nil && out.Dropped() {
+		err = sizelimit.Metadata.Err()
+	}
 	if err != nil {
 		return "", fmt.Errorf("ask %s for its metadata: %w", agent, err)
 	}

@@ -8,7 +8,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"net"
 	"os"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/luci"
 	"github.com/haobox/haobox/internal/util/shadow"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -25,8 +25,6 @@ const (
 	passwordSocket = "/run/haobox-luci-password.sock"
 	// passwordLimit bounds each wait for an answer of the system.
 	passwordLimit = 20 * time.Second
-	// maxQuestion has room for the longest password in JSON.
-	maxQuestion = 8 << 10
 )
 
 // question is sent on passwordSocket as JSON. The answer is a luci.Account. About a password it has only Open.
@@ -146,7 +144,7 @@ func (s System) checkPassword(ctx context.Context, user, password string) (right
 // AnswerQuestion is "luci --check-password": it reads one question from standard input, and prints the answer.
 func AnswerQuestion(ctx context.Context, env platform.Env) error {
 	var q question
-	if err := json.NewDecoder(io.LimitReader(env.Stdin, maxQuestion)).Decode(&q); err != nil {
+	if err := json.NewDecoder(sizelimit.Password.Reader(env.Stdin)).Decode(&q); err != nil {
 		return fmt.Errorf("read the question: %w", err)
 	}
 	a, err := System{env}.check(ctx, q)

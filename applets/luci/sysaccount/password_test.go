@@ -117,7 +117,7 @@ func saslauthd(answers map[string]string) platformtest.Program {
 		if err != nil {
 			return res, err
 		}
-		request := make([]byte, maxQuestion)
+		request := make([]byte, 8<<10)
 		n, err := conn.Read(request)
 		for service, answer := range answers {
 			if strings.HasSuffix(string(request[:n]), service+"\x00\x00") {

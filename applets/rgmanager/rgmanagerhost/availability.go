@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"io"
 	"io/fs"
 	"net/url"
 	"slices"
@@ -22,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/daemon"
 	"github.com/haobox/haobox/internal/util/statefile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // This file records when each service was available, as seen from this node, and saves those records in a file. After
@@ -39,8 +39,6 @@ const (
 	bytesPerDelay         = 128 << 10
 	// lastSaveLimit is how long the end of the daemon waits for the disk.
 	lastSaveLimit = time.Second
-	// maxObservedBytes bounds the file when it is read.
-	maxObservedBytes = 128 << 20
 )
 
 // observer feeds an availability.Recorder from the loop, and saves it in a goroutine of its own.
@@ -203,7 +201,7 @@ func (o *observer) load() error {
 	}
 	defer f.Close()
 	var saved availability.Saved
-	if err := json.NewDecoder(io.LimitReader(f, maxObservedBytes)).Decode(&saved); err != nil {
+	if err := json.NewDecoder(sizelimit.OtherFile.Reader(f)).Decode(&saved); err != nil {
 		return err
 	}
 	o.withRecorder(func(r *availability.Recorder) { r.Load(saved) })

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // maxProgress bounds the lines of progress of one call, in bytes. Later lines are dropped. Our choice.
@@ -79,7 +80,7 @@ func (a sessionAPI) Call(ctx context.Context, r rpc.Request, progress func(strin
 			return rpc.Reply{}, rpc.Unreachable(err)
 		}
 	}
-	reply, err := a.s.conn.pinned.call(ctx, r, rpc.MaxRequest, progress)
+	reply, err := a.s.conn.pinned.call(ctx, r, sizelimit.NodeCall.Max(), progress)
 	// Unlike a Client, a Session applies no budget to an operation that is not listed.
 	if b, listed := budgets[r.Operation]; listed && err == nil {
 		return b.fitReply(reply)

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -74,7 +75,7 @@ func TestFirstContact_Stranger(t *testing.T) {
 					defer far.Close()
 					conn := ricci.NewConn(tls.Server(far, config))
 					for a := (ricci.Answer{Hello: ricci.Hello{Authenticated: claim}}); conn.Send(a.Element()) == nil; {
-						e, err := conn.Receive(ricci.MaxMessage)
+						e, err := conn.Receive(sizelimit.RicciMessage)
 						if err != nil {
 							return
 						}

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // These are the limits of a Session.
@@ -32,9 +33,10 @@ const (
 	authLimit = 2 * time.Minute
 	// callLimit bounds a request: the original luci waits as long for the longest one.
 	callLimit = 10 * time.Minute
-	// maxSessionAnswer, in bytes, has room for the largest message and what TLS adds to it.
-	maxSessionAnswer = 2 * ricci.MaxMessage
 )
+
+// maxSessionAnswer, in bytes, has room for the largest message and what TLS adds to it.
+var maxSessionAnswer = 2 * sizelimit.RicciMessage.Max()
 
 // Dialer opens sessions for one command that a person runs, such as ccs. It is safe for concurrent use.
 //

@@ -27,9 +27,8 @@ const (
 	SendInterval = 5 * time.Second
 	// SilenceLimit is how long a node may send nothing before it counts as silent. It is the original's.
 	SilenceLimit = 8 * time.Second
-	// MaxMessage and MaxNodes bound what others send. Our choice.
-	MaxMessage = 1 << 20
-	MaxNodes   = 32
+	// MaxNodes bounds what others send. Our choice.
+	MaxNodes = 32
 )
 
 // generation is the value of the attribute cluster_version. The original sends it on RHEL 6.

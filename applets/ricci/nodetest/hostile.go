@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/peer"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // Lie returns the reply of a hostile or broken node to a request, or nil for the true one.
@@ -87,7 +88,7 @@ func Attacker(
 		// The server speaks first, so the first answer is only the greeting.
 		a := ricci.Answer{Hello: ricci.Hello{Authenticated: true, Hostname: "n1", Cluster: cluster}}
 		for c := ricci.NewConn(conn); c.Send(a.Element()) == nil; {
-			e, err := c.Receive(ricci.MaxMessage)
+			e, err := c.Receive(sizelimit.RicciMessage)
 			if err != nil {
 				return
 			}

@@ -33,6 +33,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/localbus"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -379,7 +380,7 @@ func (n *Node) relay(from, to net.Conn, change func(*xmldoc.Element)) {
 	defer stop()
 	in := ricci.NewConn(from)
 	for {
-		e, err := in.Receive(ricci.MaxMessage)
+		e, err := in.Receive(sizelimit.RicciMessage)
 		if err != nil {
 			return
 		}

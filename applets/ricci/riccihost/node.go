@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -113,7 +114,7 @@ func (h *daemonHost) modclusterd(ctx context.Context) (*xmldoc.Element, error) {
 	if _, err := conn.Write([]byte("GET")); err != nil {
 		return nil, err
 	}
-	return ricci.NewConn(conn).Receive(ricci.MaxMessage)
+	return ricci.NewConn(conn).Receive(sizelimit.RicciMessage)
 }
 
 func (h *daemonHost) lockConfig(ctx context.Context) (func(), error) {

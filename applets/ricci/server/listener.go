@@ -29,6 +29,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // These times and numbers are the original's, unless their comment says otherwise.
@@ -173,9 +174,9 @@ func (s *session) serve(ctx context.Context) string {
 		return ""
 	}
 	for {
-		limit := ricci.MaxFirst
+		limit := sizelimit.RicciFirst
 		if s.trusted {
-			limit = ricci.MaxMessage
+			limit = sizelimit.RicciMessage
 		}
 		s.l.deadline(s.conn, receiveLimit)
 		e, err := s.c.Receive(limit)
@@ -186,6 +187,10 @@ func (s *session) serve(ctx context.Context) string {
 		case errors.Is(err, io.EOF):
 			return "bye"
 		case errors.Is(err, net.ErrClosed): // This side has closed the connection.
+			return ""
+		case errors.Is(err, sizelimit.ErrExceeded):
+			s.l.Log.Warnf("%v: closed the connection: %v", s.from, err)
+			s.refuseSize(err)
 			return ""
 		case err != nil:
 			s.l.Log.Warnf("%v: closed the connection: %v", s.from, err)
@@ -201,6 +206,21 @@ func (s *session) serve(ctx context.Context) string {
 			return "bye"
 		}
 	}
+}
+
+// refuseSize tells the client which limit its message has exceeded. It then lets the client finish sending, for a
+// while: closing a connection with unread data resets it, and the client would never read the reason.
+func (s *session) refuseSize(reason error) {
+	bye := xmldoc.NewElement("bye")
+	bye.SetAttr(ricci.ReasonAttr, reason.Error())
+	// The client may not read before it has finished, so the two run side by side.
+	var discarding sync.WaitGroup
+	s.l.deadline(s.conn, sendLimit)
+	discarding.Go(func() { _, _ = io.Copy(io.Discard, sizelimit.NodeCall.Reader(s.conn)) })
+	if s.c.Send(bye) == nil {
+		_ = s.conn.CloseWrite() // If it fails, the client is gone.
+	}
+	discarding.Wait()
 }
 
 // hello returns the greeting that also heads each answer. It describes this node only to a trusted client, or with

@@ -24,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // atDoor runs a test in a bubble of synctest. All its times are those of the bubble's clock.
@@ -38,7 +39,7 @@ func login(password string) *xmldoc.Element {
 
 // remainingDocuments returns the names of the documents that ricci sends until it ends the connection.
 func remainingDocuments(c *ricci.Conn) (names string) {
-	for e, err := c.Receive(ricci.MaxFirst); err == nil; e, err = c.Receive(ricci.MaxFirst) {
+	for e, err := c.Receive(sizelimit.RicciFirst); err == nil; e, err = c.Receive(sizelimit.RicciFirst) {
 		names += e.Name
 	}
 	return names
@@ -185,7 +186,8 @@ func TestListener_SendsAway(t *testing.T) {
 			{"no certificate", "", as(tls.Certificate{}), "Clients_SSL_certificate_required", 0},
 			{"no request", "", as(stranger), "ricciTimeout_reached_without_valid_XML_request", receiveLimit},
 			{"another document", "<html/>", as(stranger), "riccinot_ricci_message", 0},
-			{"a long message", "<ricci" + strings.Repeat(" ", ricci.MaxFirst) + "/>", as(stranger), "riccibye", 0},
+			{"a long message", "<ricci" + strings.Repeat(" ", sizelimit.RicciFirst.Max()) + "/>",
+				as(stranger), "riccibye", 0},
 			{"no XML", "<!DOCTYPE x>", as(stranger), "riccibye", 0},
 		} {
 			conn, began := d.dial("192.0.2.1"), time.Now()
@@ -212,7 +214,8 @@ func TestListener_TrustedClients(t *testing.T) {
 		d.Clients.FS = faulty{d.env.FS, "remove", "client_cert"}
 		c, _ := d.greet(luci)
 		d.ask(c, "a long message",
-			message("version", "1.0", "function", "list_modules", "x", strings.Repeat("x", ricci.MaxFirst)),
+			message("version", "1.0", "function", "list_modules",
+				"x", strings.Repeat("x", sizelimit.RicciFirst.Max())),
 			ricci.OK, true)
 
 		// ricci(8): "Every change is logged with the client's address."
@@ -367,6 +370,17 @@ func TestGuesses_KeepTheProcess(t *testing.T) {
 		defer cancel()
 		if idle.Wait(ctx, time.Second) == nil {
 			t.Error("the process is idle")
+		}
+	})
+}
+
+// TestListener_NamesTheLimit: a client that reads only after it has sent all learns why it was refused.
+func TestListener_NamesTheLimit(t *testing.T) {
+	atDoor(t, func(t *testing.T, d *door) {
+		c, _ := d.greet(stranger)
+		_, err := c.Do(&ricci.Request{Function: ricci.Authenticate, Password: strings.Repeat("x", 1<<20)})
+		if err == nil || !strings.Contains(err.Error(), sizelimit.RicciFirst.Err().Error()) {
+			t.Errorf("got %v", err)
 		}
 	})
 }

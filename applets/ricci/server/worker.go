@@ -36,6 +36,7 @@ import (
 	"github.com/haobox/haobox/internal/util/uptime"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // These limits of the queue are ours.
@@ -51,8 +52,6 @@ const (
 	rebootLimit = 30 * time.Minute
 	// maxPasswordChecks is how many checks of a password may run at a time.
 	maxPasswordChecks = 2
-	// maxStoredBatch bounds the file of a batch, in bytes. The file has responses as well as the client's requests.
-	maxStoredBatch = 2 * ricci.MaxMessage
 )
 
 // Log is where a daemon writes.
@@ -160,7 +159,7 @@ func (w *Worker) read(name string) (*ricci.Batch, error) {
 		return nil, err
 	}
 	defer f.Close()
-	e, err := ricci.NewConn(f).Receive(maxStoredBatch)
+	e, err := ricci.NewConn(f).Receive(sizelimit.OtherFile) // It has the responses as well as the requests.
 	if err != nil {
 		return nil, err
 	}
@@ -175,7 +174,7 @@ func (w *Worker) Serve(ctx context.Context, conn net.Conn) error {
 		return err
 	}
 	for {
-		e, err := c.Receive(ricci.MaxMessage)
+		e, err := c.Receive(sizelimit.RicciMessage)
 		if errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/conf/confchange"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/phrase"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -26,8 +27,6 @@ const (
 	group = "haobox:change"
 	// format is the version of the messages. Others are ignored.
 	format = 1
-	// maxMessage bounds a message in bytes. Our choice: it can name thousands of services.
-	maxMessage = 512 << 10
 	// callLimit bounds an order that waits for nothing, on a busy machine.
 	callLimit = 30 * time.Second
 	// answerMargin is how much longer than its step a member may take to answer. Our choice.
@@ -97,7 +96,7 @@ func (m message) bytes() []byte {
 
 // decode returns false for what is not of this format.
 func decode(b []byte) (m message, ok bool) {
-	if len(b) > maxMessage || json.Unmarshal(b, &m) != nil {
+	if len(b) > sizelimit.ChangeMessage.Max() || json.Unmarshal(b, &m) != nil {
 		return message{}, false
 	}
 	if m.Format != format || m.Round <= 0 {
@@ -202,8 +201,8 @@ func (m *members) exchange(
 	limit := order.Order.Limit + 2*answerMargin
 	order.Asker, order.Round = m.caller.Self(), int(rounds.Add(1))
 	text := order.bytes()
-	if len(text) > maxMessage {
-		return fmt.Errorf("the request is too large (%d bytes)", len(text))
+	if err := sizelimit.ChangeMessage.Check(len(text)); err != nil {
+		return fmt.Errorf("the request is %w", err)
 	}
 	err := m.caller.Exchange(ctx, limit, text, func(ev cluster.Message) (isOrder bool) {
 		got, ok := decode(ev.Payload)

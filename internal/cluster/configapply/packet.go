@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -28,8 +29,6 @@ const (
 	PacketSize = 1400
 	// chunkSize is how much of a file is in one answer.
 	chunkSize = 640
-	// MaxFile is the largest file that is fetched.
-	MaxFile = 8 << 20
 
 	// packetFormat is the version of the packets; others are ignored.
 	packetFormat = 1
@@ -215,7 +214,7 @@ func (m Packet) wellFormed() bool {
 	case m.Version < 0, m.Offset < 0, m.Size < 0:
 		return false
 	}
-	return m.Size <= MaxFile && len(m.Node) <= maxSenderName
+	return m.Size <= sizelimit.Config.Max() && len(m.Node) <= maxSenderName
 }
 
 func decodePacket(b []byte) (m Packet, ok bool) {
@@ -240,7 +239,7 @@ func (k Keys) Reply(q, own Packet, file []byte) Packet {
 		own.Sum, own.Voucher = k.Sum(file), k.Files[0].vouch(q.ID)
 		return own
 	}
-	transferable := !k.noTransfer && len(file) <= MaxFile
+	transferable := !k.noTransfer && len(file) <= sizelimit.Config.Max()
 	if !transferable || q.Offset > len(file) {
 		return own
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/cluster/lineage"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 func withDevices(t testing.TB, devices string) *config.Config {
@@ -93,7 +94,7 @@ func TestSeal_Size(t *testing.T) {
 	if n := len(k.Seal(k.Reply(long, long, nil))); n != PacketSize {
 		t.Errorf("an answer with the longest history has %d bytes", n)
 	}
-	r := k.Reply(k.Ask(long, 0, 0), long, make([]byte, MaxFile))
+	r := k.Reply(k.Ask(long, 0, 0), long, make([]byte, sizelimit.Config.Max()))
 	if a, q := len(k.Seal(r)), len(k.Seal(Packet{})); a != PacketSize || q != PacketSize {
 		t.Errorf("answer %d bytes, question %d, want %d", a, q, PacketSize)
 	}
@@ -111,7 +112,7 @@ func FuzzDecodePacket(f *testing.F) {
 		if !ok {
 			return
 		}
-		if m.Version < 0 || m.Offset < 0 || m.Size > MaxFile {
+		if m.Version < 0 || m.Offset < 0 || m.Size > sizelimit.Config.Max() {
 			t.Errorf("%q: %+v", b, m)
 		}
 		k.Reply(m, Packet{}, []byte("file"))

@@ -13,13 +13,12 @@ import (
 	"net/http"
 
 	"github.com/haobox/haobox/internal/util/unixhttp"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
 	// Path is the one address of the API.
 	Path = "/v1/call"
-	// MaxRequest bounds a request in bytes. Our choice: two of the largest cluster.conf fit, in base64.
-	MaxRequest = 24 << 20
 	// maxBacklog is how many lines of progress wait for a client that does not read. Later ones are dropped, so that
 	// such a client cannot hold up the handler. Our choice.
 	maxBacklog = 4096
@@ -36,12 +35,15 @@ type Line struct {
 }
 
 // Handler serves an Endpoint at Path. The caller must have authenticated the client.
-func Handler(e Endpoint) http.Handler {
+func Handler(e Endpoint) http.Handler { return HandlerAtMost(e, sizelimit.NodeCall) }
+
+// HandlerAtMost is Handler with another limit for a request.
+func HandlerAtMost(e Endpoint, limit sizelimit.Limit) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST "+Path, func(w http.ResponseWriter, req *http.Request) {
 		var r Request
 		// The server notices that a client has gone only after the whole body has been read.
-		body, err := io.ReadAll(http.MaxBytesReader(w, req.Body, MaxRequest))
+		body, err := limit.Read(req.Body)
 		if err == nil {
 			err = json.Unmarshal(body, &r)
 		}

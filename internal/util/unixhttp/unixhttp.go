@@ -22,12 +22,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
-
-// maxBody bounds a request and a response: our choice. The largest are lists of
-// guests and pages of a log.
-const maxBody = 4 << 20
 
 // These are the limits of a server. Our choice: its clients are on the same machine.
 const (
@@ -87,7 +83,7 @@ func Fail(w http.ResponseWriter, status int, err error) {
 // Read decodes a request's JSON object into v. Unknown fields are an error, so that
 // a typo cannot silently select a default.
 func Read(r *http.Request, v any) error {
-	d := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxBody))
+	d := json.NewDecoder(sizelimit.DaemonRequest.Reader(r.Body))
 	d.DisallowUnknownFields()
 	if err := d.Decode(v); err != nil {
 		return fmt.Errorf("read the request's JSON: %w", err)
@@ -272,9 +268,9 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 		return fail("read the daemon's answer", err)
 	}
 	defer resp.Body.Close()
-	text, err := platform.ReadAtMost(resp.Body, maxBody)
-	if errors.Is(err, platform.ErrTooLong) {
-		return fmt.Errorf("read the daemon's answer: more than %d bytes", maxBody)
+	text, err := sizelimit.NodeCall.Read(resp.Body)
+	if errors.Is(err, sizelimit.ErrExceeded) {
+		return fmt.Errorf("read the daemon's answer: %w", err)
 	}
 	if err != nil {
 		return fail("read the daemon's answer", err)
@@ -294,9 +290,6 @@ func (c *Client) Do(ctx context.Context, method, path string, in, out any) error
 	}
 	return nil
 }
-
-// maxLine bounds a line of a stream. Our choice: two of the largest cluster.conf fit, in base64.
-const maxLine = 24 << 20
 
 // Exchange requests path, whose answer is a stream of JSON objects, one a line,
 // and calls each with every line until the daemon ends the stream, each gives
@@ -340,11 +333,10 @@ func (c *Client) Exchange(ctx context.Context, method, path string, in any, each
 		return fail("read the daemon's answer", context.DeadlineExceeded)
 	}
 	if resp.StatusCode >= 400 {
-		text, _ := io.ReadAll(io.LimitReader(resp.Body, maxBody)) // The status is an error even without a text.
+		text, _ := sizelimit.NodeCall.Read(resp.Body) // The status is an error even without a text.
 		return refusal(method, path, resp.StatusCode, text)
 	}
-	lines := bufio.NewScanner(resp.Body)
-	lines.Buffer(nil, maxLine)
+	lines := sizelimit.NodeCall.Lines(resp.Body)
 	for lines.Scan() {
 		if err := each(lines.Bytes()); err != nil {
 			return err

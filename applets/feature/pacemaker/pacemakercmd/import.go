@@ -3,7 +3,6 @@ package pacemakercmd
 import (
 	"context"
 	"fmt"
-	"io"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -12,12 +11,12 @@ import (
 	"github.com/haobox/haobox/applets/feature/pacemaker/convert"
 	"github.com/haobox/haobox/applets/haobox"
 	"github.com/haobox/haobox/applets/internal/cmdline"
-	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/cib"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/internal/util/exit"
-	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // importCommand is "haobox config import", which converts the configuration of Pacemaker and may adopt its services.
@@ -129,10 +128,9 @@ func (ic importCommand) readCIB(name string) (*cib.CIB, error) {
 	var err error
 	if name == "" || name == "-" {
 		name = "standard input"
-		// One byte more than the limit lets the parser see that the input is too large.
-		text, err = io.ReadAll(io.LimitReader(ic.Env.Stdin, xmldoc.MaxSize+1))
+		text, err = sizelimit.XML.Read(ic.Env.Stdin)
 	} else {
-		text, err = config.Read(ic.Env.FS, name)
+		text, err = platform.ReadFileAtMost(ic.Env.FS, name, sizelimit.XML)
 	}
 	if err != nil {
 		return nil, fmt.Errorf(`cannot read the CIB: %w; save one with "cibadmin -Q >FILE"`, err)
@@ -150,7 +148,7 @@ func (ic importCommand) convert(
 		return text
 	}
 	if corosync != "" {
-		text, err := config.Read(ic.Env.FS, corosync)
+		text, err := platform.ReadFileAtMost(ic.Env.FS, corosync, sizelimit.Settings)
 		if err != nil {
 			return nil, fmt.Errorf("cannot read corosync.conf: %w", err)
 		}

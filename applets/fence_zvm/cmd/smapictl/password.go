@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -13,14 +12,11 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/argv"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // passwordScriptLimit bounds --password-script: the fence agents' limit.
 const passwordScriptLimit = 10 * time.Second
-
-// passwordOutputLimit is what is read of a file or of a script's output, in
-// bytes; the API's limit for a password is 200.
-const passwordOutputLimit = 4 << 10
 
 // password finds the password where the options say.
 func (t *tool) password(c *cli.Context) (smapi.Secret, error) {
@@ -59,7 +55,7 @@ func (t *tool) passwordFile(name string) (smapi.Secret, error) {
 	if exposed {
 		fmt.Fprintf(t.env.Stderr, "smapictl: warning: others can read %s; run 'chmod 600 %s'\n", name, name)
 	}
-	text, err := io.ReadAll(io.LimitReader(f, passwordOutputLimit))
+	text, err := sizelimit.Password.ReadFile(f, name)
 	if err != nil {
 		return "", fmt.Errorf("--password-file: %w", err)
 	}
@@ -70,7 +66,7 @@ func (t *tool) passwordFile(name string) (smapi.Secret, error) {
 }
 
 func (t *tool) passwordScript(ctx context.Context, script string) (smapi.Secret, error) {
-	out := platform.Head{Limit: passwordOutputLimit}
+	out := platform.Head{Limit: sizelimit.Password.Max()}
 	res, err := t.env.Runner.Run(ctx, platform.Cmd{
 		Path: "/bin/sh", Args: []string{"sh", "-c", script}, Stdout: &out, Stderr: t.env.Stderr,
 		Env: t.env.Environ(), Limit: passwordScriptLimit,
@@ -78,6 +74,8 @@ func (t *tool) passwordScript(ctx context.Context, script string) (smapi.Secret,
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("--password-script: %w", err)
+	case out.Dropped():
+		return "", fmt.Errorf("--password-script: its output is %w", sizelimit.Password.Err())
 	case res.TimedOut:
 		return "", fmt.Errorf("--password-script: no answer within %v", phrase.Duration(passwordScriptLimit))
 	case !res.OK():

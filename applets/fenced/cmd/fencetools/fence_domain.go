@@ -6,7 +6,6 @@
 package fencetools
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
@@ -24,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // Domain is the command.
@@ -39,8 +39,6 @@ const (
 	// defaultLimit bounds the wait: our choice. dlm_controld has no limit of its own
 	// and tries again.
 	defaultLimit = time.Hour
-	// maxInput bounds standard input: our choice.
-	maxInput = 64 << 10
 )
 
 const domainHelp = `Usage:
@@ -92,11 +90,11 @@ func parseDomain(in io.Reader, args []string) (domainRequest, error) {
 	if len(args) > 1 {
 		return r, fmt.Errorf("got %d arguments, but expected one node id", len(args))
 	}
-	input := io.LimitReader(in, maxInput)
+	input := sizelimit.AgentInput.Reader(in)
 	if len(args) == 1 {
 		input = strings.NewReader("node=" + args[0])
 	}
-	lines := bufio.NewScanner(input)
+	lines := sizelimit.AgentInput.Lines(input)
 	for lines.Scan() {
 		name, value, _ := strings.Cut(strings.TrimSpace(lines.Text()), "=")
 		n, err := strconv.ParseUint(value, 10, 32) // Only node and timeout must be numbers.

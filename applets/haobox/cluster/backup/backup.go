@@ -31,6 +31,7 @@ import (
 	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -38,8 +39,8 @@ const (
 	summaryPath = "/haobox-backup.json"
 	// format is the version of the archive. Others are refused.
 	format = 1
-	// maxSize bounds all files of an archive, in bytes. Our choice: the largest cluster.conf, and as much again.
-	maxSize = 2 * xmldoc.MaxSize
+	// overheadPerFile is the most bytes that tar adds to a file: headers, a name of 4 KiB, padding, and the end.
+	overheadPerFile = 8 << 10
 	// allowedModes are the permission bits that are taken from an archive. Only its owner may write a restored file.
 	allowedModes = 0o755
 )
@@ -258,9 +259,9 @@ func (a *Archive) bytes() ([]byte, error) {
 	size := 0
 	for _, name := range append([]string{summaryPath}, a.Files...) {
 		f := files[name]
-		size += len(f.data)
-		if size > maxSize {
-			return nil, fmt.Errorf("with %s, the backup would exceed %d MiB", name, maxSize>>20)
+		size += len(f.data) + overheadPerFile
+		if err := sizelimit.Backup.Check(size); err != nil {
+			return nil, fmt.Errorf("with %s, the backup would be %w", name, err)
 		}
 		headErr := w.WriteHeader(&tar.Header{
 			Name: strings.TrimPrefix(name, "/"), Size: int64(len(f.data)), Mode: int64(f.mode), ModTime: f.time,
@@ -279,11 +280,14 @@ func Open(files platform.FS, name string, protection passphrase.Source) (*Archiv
 		return nil, fmt.Errorf("read the backup: %w", err)
 	}
 	defer f.Close()
-	plain, err := protection.Decrypt(f, 2*maxSize) // That leaves room for data that gzip cannot compress.
+	plain, err := protection.Decrypt(sizelimit.OtherFile.Reader(f), int64(sizelimit.OtherFile.Max())+1)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	a, err := read(plain)
+	if errors.Is(err, sizelimit.ErrExceeded) {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
 	if err != nil {
 		return nil, fmt.Errorf(`%s is damaged, or was not made by "haobox cluster backup" (%w); `+
 			`"haobox config apply" takes a cluster.conf`, name, err)
@@ -300,7 +304,7 @@ func read(f io.Reader) (*Archive, error) {
 	if err != nil {
 		return nil, err
 	}
-	limited := io.LimitReader(zipped, maxSize+1<<20) // The extra MiB is for the tar headers.
+	limited := sizelimit.Backup.Reader(zipped)
 	a, r := &Archive{files: map[string]file{}}, tar.NewReader(limited)
 	for {
 		head, err := r.Next()
@@ -310,7 +314,10 @@ func read(f io.Reader) (*Archive, error) {
 		if err != nil {
 			return nil, err
 		}
-		if head.Typeflag != tar.TypeReg || head.Size > maxSize {
+		if head.Size > int64(sizelimit.Backup.Max()) { // A sparse file may be far larger than the archive.
+			return nil, sizelimit.Backup.Err()
+		}
+		if head.Typeflag != tar.TypeReg {
 			continue // If the summary lists this file, its absence is reported below.
 		}
 		data, err := io.ReadAll(r)

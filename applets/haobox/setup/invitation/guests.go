@@ -13,13 +13,12 @@ import (
 	"net/netip"
 
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
 	// Protocol is the ALPN name with which a guest connects to ricci's port.
 	Protocol = "haobox-join"
-	// maxRequest bounds a guest's request in bytes. Our choice: an entry has a few hundred.
-	maxRequest = 32 << 10
 )
 
 // Guests passes the calls of guests on to the worker. It is safe for concurrent use.
@@ -51,7 +50,7 @@ func (g *Guests) TLS(ctx context.Context) (*tls.Config, error) {
 // Handler serves the guest at an address. It calls admitted before it passes on a call with a valid token, so that the
 // listener stops treating the connection as a stranger's.
 func (g *Guests) Handler(from netip.AddrPort, admitted func()) http.Handler {
-	return http.MaxBytesHandler(rpc.Handler(guest{g, from, admitted}), maxRequest)
+	return rpc.HandlerAtMost(guest{g, from, admitted}, sizelimit.JoinRequest)
 }
 
 // guest is the rpc.Endpoint of one connection.

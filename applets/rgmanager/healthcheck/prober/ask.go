@@ -25,13 +25,10 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
-	// maxBody is how much of a page is read, in bytes. Our choice: the server of a longer one may log a broken pipe.
-	maxBody = 1 << 20
-	// maxHeader is how long the headers of an answer may be, in bytes. Our choice.
-	maxHeader = 64 << 10
 	// closeWait is how long a server gets to close the connection after its answer. Our choice.
 	closeWait = 20 * time.Millisecond
 )
@@ -163,12 +160,15 @@ func get(conn net.Conn, u *url.URL, h resource.HealthCheck) (healthcheck.Result,
 	if err != nil {
 		return healthcheck.Result{}, err
 	}
-	body := io.LimitReader(answer.Body, maxBody)
+	// Even a page that nobody needs is read, or the server may log a broken pipe.
+	page, err := sizelimit.HealthPage.Read(answer.Body) // A wrong status is reported even if the body cannot be read.
+	where := ""
+	if errors.Is(err, sizelimit.ErrExceeded) {
+		where, err = fmt.Sprintf(" in its first %v", sizelimit.HealthPage), nil
+	}
 	if statuses.Has(answer.StatusCode) && h.Text == "" {
-		_, err := io.Copy(io.Discard, body)
 		return passed, err
 	}
-	page, err := io.ReadAll(body) // A wrong status is reported even if the body cannot be read.
 	result := healthcheck.Result{Outcome: healthcheck.Rejected, Status: answer.StatusCode}
 	switch {
 	case !statuses.Has(answer.StatusCode):
@@ -178,7 +178,7 @@ func get(conn net.Conn, u *url.URL, h resource.HealthCheck) (healthcheck.Result,
 	case bytes.Contains(page, []byte(h.Text)):
 		return passed, nil
 	default:
-		result.Text = fmt.Sprintf("HTTP %d without the expected text", answer.StatusCode)
+		result.Text = fmt.Sprintf("HTTP %d without the expected text%s", answer.StatusCode, where)
 	}
 	result.Output = pageSummary(page, u)
 	return result, nil
@@ -186,18 +186,19 @@ func get(conn net.Conn, u *url.URL, h resource.HealthCheck) (healthcheck.Result,
 
 // readAnswer reads the headers of the final answer, and skips interim ones such as "103 Early Hints".
 func readAnswer(conn net.Conn) (*http.Response, error) {
-	limited := &io.LimitedReader{R: conn, N: maxHeader}
+	limited := &io.LimitedReader{R: conn, N: int64(sizelimit.ReplyHeaders.Max())}
 	reader := bufio.NewReader(limited)
 	for {
 		answer, err := http.ReadResponse(reader, nil)
 		if limited.N == 0 {
-			return nil, errors.New("the headers are too long")
+			return nil, sizelimit.ReplyHeaders.Err()
 		}
 		if err != nil {
 			return nil, err
 		}
 		if answer.StatusCode >= http.StatusOK || answer.StatusCode == http.StatusSwitchingProtocols {
-			limited.N = 8 * maxBody // This leaves room for the chunked encoding, in which one byte may take six.
+			// This leaves room for the chunked encoding, in which one byte may take six.
+			limited.N = 8 * int64(sizelimit.HealthPage.Max())
 			return answer, nil
 		}
 	}

@@ -104,6 +104,8 @@ func TestCheck_HTTP(t *testing.T) {
 		{URL: "ftp://"}:                                  "invalid",
 
 		{URL: at, Address: netip.MustParseAddr("127.0.0.2")}: "silent: connection refused",
+
+		{URL: at + "/endless", Text: "ready"}: "rejected: HTTP 200 without the expected text in its first 1 MiB",
 	} {
 		expect(t, newProber(), h, want)
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/corosync/corotest"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/systemd/systemdtest"
 )
 
@@ -101,7 +102,7 @@ func TestRicci(t *testing.T) {
 	identity := []string{"-cert", "/cert", "-key", "/key"}
 
 	// Who has no certificate is told so, who does not speak TLS too.
-	if e, err := dial(t, m).Receive(ricci.MaxFirst); err != nil || e.Name != "Clients_SSL_certificate_required" {
+	if e, err := dial(t, m).Receive(sizelimit.RicciFirst); err != nil || e.Name != "Clients_SSL_certificate_required" {
 		t.Errorf("without a certificate: %v, %v", e, err)
 	}
 	if out := run("bash", "-c",

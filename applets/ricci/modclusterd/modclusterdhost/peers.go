@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/applets/ricci/modclusterd"
 	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -161,7 +162,7 @@ func (c *peerGroup) receiveFrom(_ context.Context, raw net.Conn) {
 
 // receive takes one message from a node with one of the names.
 func (m *monitor) receive(in *ricci.Conn, names []string) error {
-	e, err := in.Receive(modclusterd.MaxMessage)
+	e, err := in.Receive(sizelimit.MonitorMessage)
 	if err != nil {
 		return err
 	}
