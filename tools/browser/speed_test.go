@@ -31,6 +31,7 @@ import (
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -242,7 +243,7 @@ func playNode(conn *tls.Conn, cluster string, table rpc.Table, answer func(ricci
 	}
 	c, a := ricci.NewConn(conn), ricci.Answer{Hello: ricci.Hello{Authenticated: true, Cluster: cluster}}
 	for c.Send(a.Element()) == nil {
-		e, err := c.Receive(ricci.MaxMessage)
+		e, err := c.Receive(sizelimit.RicciMessage)
 		if err != nil {
 			return
 		}

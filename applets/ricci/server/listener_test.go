@@ -181,13 +181,14 @@ func TestListener_SendsAway(t *testing.T) {
 			hears       string
 			after       time.Duration
 		}{
+			// This one may go on sending for sendLimit, which passes during the cases below.
+			{"a long message", "<ricci" + strings.Repeat(" ", sizelimit.RicciFirst.Max()) + "/>",
+				as(stranger), "riccibye", 0},
 			{"silent", "", nil, "", handshakeLimit},
 			{"no TLS", "<ricci/>", nil, "SSL_required", 0},
 			{"no certificate", "", as(tls.Certificate{}), "Clients_SSL_certificate_required", 0},
 			{"no request", "", as(stranger), "ricciTimeout_reached_without_valid_XML_request", receiveLimit},
 			{"another document", "<html/>", as(stranger), "riccinot_ricci_message", 0},
-			{"a long message", "<ricci" + strings.Repeat(" ", sizelimit.RicciFirst.Max()) + "/>",
-				as(stranger), "riccibye", 0},
 			{"no XML", "<!DOCTYPE x>", as(stranger), "riccibye", 0},
 		} {
 			conn, began := d.dial("192.0.2.1"), time.Now()
