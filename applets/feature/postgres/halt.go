@@ -1,6 +1,6 @@
 // This file stops a server, even one that hangs, or whose disk or archiver hangs. The steps are:
 //
-//  1. A healthy primary writes a checkpoint while it still serves clients.
+//  1. A healthy primary writes a checkpoint, and waits for a running archive_command, while it still serves clients.
 //  2. SIGINT asks for a fast shutdown, which may go on as long as it makes progress.
 //  3. SIGQUIT asks for an immediate shutdown.
 //  4. SIGKILL ends all processes that are left. On a disk that hangs, the stop begins here.
@@ -41,7 +41,7 @@ const (
 	failedLimit = 2 * time.Second
 	// archiverWait is how long the archiver may go on when all else has ended, and archiverLimit how long it may then
 	// take for the file that it has begun. Half a file in the archive can block all later ones.
-	archiverWait  = 300 * time.Millisecond
+	archiverWait  = 500 * time.Millisecond
 	archiverLimit = time.Second
 	// abortLimit is the time limit for an immediate shutdown, and for each step after it. A process that can end takes
 	// milliseconds.
@@ -115,15 +115,17 @@ func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 	defer stop()
 	var failed bool
 	sv.watch.with(func() { failed = sv.watch.failed })
+	overdue := 0
 	if promoted && !failed {
 		sv.prepareShutdown(alive)
+		overdue = sv.awaitArchiveCommand(alive)
 	}
 	sv.sql.close()
 	sv.call.Infof("Stopping the server in %s", sv.data)
 	gone := func() bool { return !agents.Alive(sv.call, main) }
 	_ = sv.m.Kill(main, agents.SIGINT)
 	_ = sv.m.Kill(main, int(syscall.SIGCONT)) // A stopped process would not act on SIGINT.
-	if sv.awaitShutdown(alive, failed, main, gone) {
+	if sv.awaitShutdown(alive, failed, overdue, gone) {
 		return
 	}
 	if ctx.Err() != nil || sv.monitor.diskStall() != "" {
@@ -134,38 +136,53 @@ func (sv server) shutDown(ctx context.Context, main int, promoted bool) {
 	sv.poll(ctx, abortLimit, gone)
 }
 
-// awaitShutdown reports whether a fast shutdown ends in time. It does not wait long for the archiver.
-func (sv server) awaitShutdown(ctx context.Context, failed bool, main int, gone func() bool) bool {
+// awaitArchiveCommand gives an archive_command that is running the time that it would otherwise get at the end of the
+// shutdown, when clients are waiting. It returns the process of that command if it has not ended, and otherwise 0.
+func (sv server) awaitArchiveCommand(ctx context.Context) (overdue int) {
+	command := sv.procs.archiveCommand()
+	ended := func() bool { return !agents.Alive(sv.call, command) }
+	if command == 0 || sv.poll(ctx, archiverWait+archiverLimit, ended) || ctx.Err() != nil {
+		return 0
+	}
+	return command
+}
+
+// awaitShutdown reports whether a fast shutdown ends in time. It does not wait long for the archiver, and not at all
+// if that is still waiting for the process overdue.
+func (sv server) awaitShutdown(ctx context.Context, failed bool, overdue int, gone func() bool) bool {
 	ctx, cancel := sv.procs.whileAdvancing(ctx, shutdownLimit)
 	defer cancel()
 	if failed {
 		ctx, cancel = platform.WithLimit(ctx, failedLimit)
 		defer cancel()
 	}
-	// Each pass ends by checking whether only the archiver is left. If so, the next pass gives it archiverWait to
-	// finish before it is ended.
-	archiver := 0
-	for !sv.poll(ctx, archiverWait, gone) {
+	for !sv.poll(ctx, pollInterval, gone) {
 		if ctx.Err() != nil {
 			return false
 		}
-		if archiver != 0 {
-			return sv.endArchiver(ctx, archiver, gone)
-		}
 		sv.resumeStopped()
-		archiver = sv.lastArchiver(ctx, main)
+		archiver := sv.lastArchiver(ctx)
+		if archiver == 0 {
+			continue
+		}
+		hasHadItsTime := overdue != 0 && sv.procs.archiveCommand() == overdue
+		if !hasHadItsTime && sv.awaitArchiver(ctx, archiver, gone) {
+			return true
+		}
+		sv.call.Warnf("The archive_command of the server in %s is not finishing; its WAL stays in pg_wal", sv.data)
+		_ = sv.m.Kill(-archiver, agents.SIGKILL) // it leads a process group, and the postmaster ends with it
+		return sv.poll(ctx, abortLimit, gone)
 	}
 	return true
 }
 
-// endArchiver ends an archiver that alone holds up the shutdown. It reports whether the server has then ended.
-func (sv server) endArchiver(ctx context.Context, archiver int, gone func() bool) bool {
-	_ = sv.m.Kill(archiver, agents.SIGTERM) // it begins no further file, and their .ready files stay
-	if !sv.poll(ctx, archiverLimit, gone) {
-		sv.call.Warnf("The archive_command of the server in %s is not finishing; its WAL stays in pg_wal", sv.data)
-		_ = sv.m.Kill(-archiver, agents.SIGKILL) // it leads a process group, and the postmaster ends with it
+// awaitArchiver waits for an archiver that alone holds up the shutdown. It reports whether the server has ended.
+func (sv server) awaitArchiver(ctx context.Context, archiver int, gone func() bool) bool {
+	if sv.poll(ctx, archiverWait, gone) {
+		return true
 	}
-	return sv.poll(ctx, abortLimit, gone)
+	_ = sv.m.Kill(archiver, agents.SIGTERM) // it begins no further file, and their .ready files stay
+	return sv.poll(ctx, archiverLimit, gone)
 }
 
 // resumeStopped continues the processes of the server that a signal has stopped. The shutdown would wait for them.
@@ -179,16 +196,9 @@ func (sv server) resumeStopped() {
 
 // lastArchiver returns the process ID of the archiver if the shutdown waits for nothing else, and otherwise 0. The WAL
 // senders end by themselves once their standbys have the last checkpoint.
-func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
-	senders := false
-	for _, pid := range sv.procs.list().InData() {
-		words := strings.Fields(strings.ReplaceAll(sv.call.ReadText(agents.ProcFile(pid, "cmdline")), "\x00", " "))
-		senders = senders || slices.Contains(words, "walsender")
-		if slices.Contains(words, "archiver") && pid != main {
-			archiver = pid
-		}
-	}
-	if archiver == 0 || senders {
+func (sv server) lastArchiver(ctx context.Context) int {
+	archivers := sv.procs.titled("archiver")
+	if len(archivers) != 1 || len(sv.procs.titled("walsender")) > 0 {
 		return 0
 	}
 	// The control file says "shut down" once the last checkpoint is written.
@@ -200,7 +210,7 @@ func (sv server) lastArchiver(ctx context.Context, main int) (archiver int) {
 	if !read.wait(ctx) || !strings.HasPrefix(read.state, "shut down") {
 		return 0
 	}
-	return archiver
+	return archivers[0]
 }
 
 // prepareShutdown shortens the shutdown of a primary. A shutdown writes a checkpoint and then waits for every

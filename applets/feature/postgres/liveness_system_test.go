@@ -260,6 +260,7 @@ func TestReal_PostgresArchiverHangs(t *testing.T) {
 	b.follows(a)
 	a.want(agents.OK, "sync", resource.Instance{SyncStandby: b.name})
 	a.sql("INSERT INTO t VALUES (1); SELECT pg_switch_wal()")
+	until(t, "the command runs", func() bool { return running("sleep") != nil })
 	a.want(agents.OK, "demote", resource.Instance{})
 	a.says("archive_command")
 	b.want(agents.OK, "reach", resource.Instance{Position: *a.report.Position})

@@ -38,14 +38,31 @@ type activity struct {
 
 func (a activity) stopped() bool { return a.state == "T" || a.state == "t" }
 
-// wakeArchiver ends the minute for which the archiver sleeps between two rounds. It finds the archiver by its title,
-// among the processes that work in the data directory (InData).
+// titled returns the processes of the server whose titles name a kind, such as "archiver". The sessions of a role
+// with that name are among them.
+func (ps processes) titled(kind string) []int {
+	return slices.DeleteFunc(ps.list().InData(), func(pid int) bool {
+		return !strings.Contains(ps.call.ReadText(agents.ProcFile(pid, "cmdline")), ": "+kind)
+	})
+}
+
+// wakeArchiver ends the minute for which the archiver sleeps between two rounds.
 func (ps processes) wakeArchiver() {
-	for _, pid := range ps.list().InData() {
-		if strings.Contains(ps.call.ReadText(agents.ProcFile(pid, "cmdline")), ": archiver") {
-			_ = ps.m.Kill(pid, int(syscall.SIGUSR1)) // If this fails, it wakes by itself.
+	for _, pid := range ps.titled("archiver") {
+		_ = ps.m.Kill(pid, int(syscall.SIGUSR1)) // If this fails, it wakes by itself.
+	}
+}
+
+// archiveCommand returns the process of the archive_command that is running, or 0. It is the archiver's only child.
+func (ps processes) archiveCommand() int {
+	for _, archiver := range ps.titled("archiver") {
+		for _, pid := range ps.list().Members() {
+			if ps.call.ProcStatus(pid, "PPid") == strconv.Itoa(archiver) {
+				return pid
+			}
 		}
 	}
+	return 0
 }
 
 // isReceiving reports whether the server is streaming WAL. It reads the process titles, so it also works for a server
