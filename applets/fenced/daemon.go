@@ -316,9 +316,7 @@ func (d *Daemon) carryOut(a fencing.Action) {
 	case fencing.Permit:
 		d.grantPermit(a)
 	case fencing.AskWitnesses:
-		d.world.Ask(Witnesses(a), func(votes uint32, _ error) { // A member that does not answer is no witness.
-			d.Step(fencing.Witnessed{Node: a.Node, Ring: a.Ring, Votes: int(votes)})
-		})
+		d.askWitnesses(a)
 	case fencing.FindDLM:
 		// If the question fails, DLM counts as in use, which keeps this node from rejoining without a fencing.
 		d.world.Ask(UsesDLM{}, func(n uint32, err error) { d.Step(fencing.DLMFound{InUse: n > 0 || err != nil}) })
@@ -327,6 +325,21 @@ func (d *Daemon) carryOut(a fencing.Action) {
 	case fencing.Exit:
 		d.end(asLeave)
 	}
+}
+
+// askWitnesses asks the other members, and then the quorum disk. One that does not answer is no witness.
+func (d *Daemon) askWitnesses(a fencing.AskWitnesses) {
+	d.world.Ask(Witnesses(a), func(votes uint32, _ error) {
+		ev := fencing.Witnessed{Node: a.Node, Ring: a.Ring, Votes: int(votes)}
+		if d.world.Conf().Quorumd == nil {
+			d.Step(ev)
+			return
+		}
+		d.world.Ask(DiskWitness{a.Node}, func(master uint32, _ error) {
+			ev.DiskMaster = cluster.NodeID(master)
+			d.Step(ev)
+		})
+	})
 }
 
 // beginAttempt starts the agents of an attempt, with the newest configuration. It does not wait for them.

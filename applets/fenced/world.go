@@ -14,11 +14,13 @@ package fenced
 import (
 	"errors"
 	"log/slog"
+	"slices"
 	"time"
 
 	"github.com/haobox/haobox/applets/fenced/fencing"
 	"github.com/haobox/haobox/applets/fenced/method"
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
 
@@ -80,6 +82,9 @@ type (
 	// DiskNext asks qdiskd whether this node is next in line for the votes of the quorum
 	// disk (quorumdisk.Core.NextInLine): 1 if it is.
 	DiskNext struct{}
+	// DiskWitness asks qdiskd whether a member has fallen silent on the quorum disk too (quorumdisk.Core.Abandoned).
+	// The answer is the node ID of the disk's master if it has, and otherwise 0.
+	DiskWitness struct{ Node cluster.NodeID }
 	// HandOver asks rgmanager to hand its services over to other nodes and to end.
 	// It answers at once; ErrNotRunning says that it has ended.
 	HandOver struct{}
@@ -104,21 +109,30 @@ type (
 	Restarting struct{}
 )
 
+// Answer returns the answer that follows from qdiskd's status.
+func (q DiskWitness) Answer(disk api.DiskStatus) uint32 {
+	if !slices.Contains(disk.Abandoned, int(q.Node)) {
+		return 0
+	}
+	return uint32(disk.Master)
+}
+
 // AskLimit bounds each question to another daemon. For Weight, it is added to Wait. Our choice.
 const AskLimit = 2 * time.Second
 
-func (Weight) question()     {}
-func (DiskMaster) question() {}
-func (DiskNext) question()   {}
-func (HandOver) question()   {}
-func (Linked) question()     {}
-func (Witnesses) question()  {}
-func (SpareVotes) question() {}
-func (InUse) question()      {}
-func (UsesDLM) question()    {}
-func (Busy) question()       {}
-func (Idle) question()       {}
-func (Restarting) question() {}
+func (Weight) question()      {}
+func (DiskMaster) question()  {}
+func (DiskNext) question()    {}
+func (DiskWitness) question() {}
+func (HandOver) question()    {}
+func (Linked) question()      {}
+func (Witnesses) question()   {}
+func (SpareVotes) question()  {}
+func (InUse) question()       {}
+func (UsesDLM) question()     {}
+func (Busy) question()        {}
+func (Idle) question()        {}
+func (Restarting) question()  {}
 
 // These errors say that a question was not answered. Any other means that the daemon has answered with a refusal.
 var (

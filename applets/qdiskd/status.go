@@ -34,6 +34,7 @@ func (d *Daemon) Status(conf *config.Config) api.DiskStatus {
 		Vote:        core.Voting(),
 		Successor:   core.Successor(),
 		NextInLine:  core.NextInLine(),
+		Abandoned:   core.Abandoned().IDs(),
 		Unreachable: core.Unreachable(),
 		Unfenceable: core.Unfenceable(),
 		NotExempt:   core.NotExempt().IDs(),

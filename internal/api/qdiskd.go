@@ -18,6 +18,9 @@ type DiskStatus struct {
 	Vote bool `json:"vote"`
 	// NextInLine says that the disk would vote on this node if the master were gone.
 	NextInLine bool `json:"next_in_line"`
+	// Abandoned are the ids of the members that have fallen silent on the disk, and cannot have its votes. It is empty
+	// unless the disk votes on this node.
+	Abandoned []int `json:"abandoned,omitempty"`
 	// Votes is how many votes the disk has.
 	Votes int `json:"votes"`
 	// Score is the sum of the heuristics that pass.

@@ -55,6 +55,9 @@ func (h *daemonHost) ask(ctx context.Context, q fenced.Question) (uint32, error)
 	case fenced.DiskNext:
 		disk, err := api.GetDiskStatus.Call(ctx, client)
 		return bit(disk.NextInLine), askError(err)
+	case fenced.DiskWitness:
+		disk, err := api.GetDiskStatus.Call(ctx, client)
+		return q.Answer(disk), askError(err)
 	case fenced.HandOver:
 		return 0, askError(api.ShutDown.Call(ctx, client, api.Shutdown{}))
 	case fenced.SpareVotes:

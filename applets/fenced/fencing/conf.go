@@ -27,6 +27,8 @@ type Config struct {
 	TwoNode bool
 	// Quorum is the votes that a majority has, with those of a quorum disk or device among all.
 	Quorum int
+	// DiskVotes is the votes of the quorum disk, or 0 without one.
+	DiskVotes int
 	// PostJoinDelay is the delay before fencing after a node has joined, or Forever.
 	PostJoinDelay time.Duration
 	// PostFailDelay is the delay before fencing after a node has failed, or Forever.
@@ -147,6 +149,7 @@ func ConfigOf(c *config.Config, self cluster.NodeID) Config {
 		// The votes of a quorum disk expire unless qdiskd renews them. A pause may begin just before they do, because
 		// qdiskd has long been dead or its disk silent. So even a pause of one cycle of qdiskd can cost quorum.
 		out.PauseLimit = min(c.Quorumd.Interval, c.Totem.Token)
+		out.DiskVotes = c.Quorumd.Votes
 	}
 	out.Race, _ = ParseRace(fd.Race) // The grammar of cluster.conf allows only the known words.
 	for _, n := range c.Nodes {

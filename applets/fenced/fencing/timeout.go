@@ -4,6 +4,8 @@
 //   - In a pair, the flag guests decide (flag.go).
 //   - Otherwise the nodes that miss the member as well must have quorum by their own votes. If only the link between
 //     two nodes has failed, neither finds such witnesses, and both leave the decision to corosync.
+//   - A quorum disk adds its votes if the member is silent there too, and the disk's master is among those nodes. The
+//     disk votes only in a ring with its master, so no ring with the member can have quorum.
 //
 // The agent starts a little earlier, so that only its order is left to do. That gets its permit in a step that has
 // just reported the silence, so a node that has returned is not hit, even if this one was paused.
@@ -43,6 +45,8 @@ type Witnessed struct {
 	Node  cluster.NodeID
 	Ring  uint64
 	Votes int
+	// DiskMaster is the master of the quorum disk if the node is silent there too, and otherwise 0.
+	DiskMaster cluster.NodeID
 }
 
 // Adopt is the action that makes an early attempt the regular one, because its node has become a victim meanwhile.
@@ -62,8 +66,9 @@ type timeout struct {
 	startedAt time.Time
 	// awaitsPermit says that its agent is ready to send an order, and ordered that it was allowed to.
 	awaitsPermit, ordered bool
-	// asking says that the question to the witnesses, which was sent at askedAt, has no answer yet.
+	// asking says that the question to the witnesses, which was sent to asked at askedAt, has no answer yet.
 	asking  bool
+	asked   []cluster.NodeID
 	askedAt time.Time
 	// witnessedUntil is how long the last answer with enough votes counts.
 	witnessedUntil time.Time
@@ -91,11 +96,14 @@ func (ef *earlyFencer) fencesAtTimeout(s *suspect) bool {
 	if ef.cfg.TwoNode {
 		return ef.state.flagsDecide()
 	}
-	votes := 0
-	for _, id := range ef.witnesses() {
+	return ef.hasQuorumWith(ef.votesOf(ef.witnesses()) + ef.cfg.DiskVotes)
+}
+
+func (ef *earlyFencer) votesOf(ids []cluster.NodeID) (votes int) {
+	for _, id := range ids {
 		votes += ef.configuredNode(id).Votes
 	}
-	return ef.hasQuorumWith(votes)
+	return votes
 }
 
 // witnesses returns the other members that are no suspects.
@@ -165,8 +173,8 @@ func (ef *earlyFencer) beginTimeout(s *suspect, left time.Duration) {
 func (ef *earlyFencer) askWitnesses(s *suspect) {
 	t := &s.timeout
 	if !ef.cfg.TwoNode && !t.asking && ef.now.Sub(t.askedAt) >= witnessEvery {
-		t.asking, t.askedAt = true, ef.now
-		ef.do(AskWitnesses{Node: s.node, Ring: ef.ring, Of: ef.witnesses()})
+		t.asking, t.asked, t.askedAt = true, ef.witnesses(), ef.now
+		ef.do(AskWitnesses{Node: s.node, Ring: ef.ring, Of: t.asked})
 	}
 }
 
@@ -177,9 +185,19 @@ func (ef *earlyFencer) takeWitnesses(ev Witnessed) {
 		return
 	}
 	s.timeout.asking, s.timeout.witnessedUntil = false, time.Time{}
-	if ef.hasQuorumWith(ev.Votes) {
+	if ef.hasQuorumWith(ev.Votes + ef.diskVotes(s.timeout.asked, ev)) {
 		s.timeout.witnessedUntil = s.timeout.askedAt.Add(witnessLife)
 	}
+}
+
+// diskVotes returns what the quorum disk adds to an answer of the members asked. The answer is only a sum, so the
+// disk's master is known to miss the node only if all of them do.
+func (ef *earlyFencer) diskVotes(asked []cluster.NodeID, ev Witnessed) int {
+	masterIsOurs := ev.DiskMaster == ef.self.Node || slices.Contains(asked, ev.DiskMaster)
+	if !masterIsOurs || ev.Votes < ef.votesOf(asked) {
+		return 0
+	}
+	return ef.cfg.DiskVotes
 }
 
 // permitTimeout lets the agent send its order.

@@ -103,6 +103,34 @@ func TestTimeout_NeedsWitnesses(t *testing.T) {
 	}
 }
 
+// TestTimeout_DiskIsAWitness: with a quorum disk, the nodes that are left have no quorum by their own votes.
+func TestTimeout_DiskIsAWitness(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		votes  int
+		master cluster.NodeID
+		want   bool
+	}{
+		"this node is its master":            {votes: 1, master: 1, want: true},
+		"the other witness is":               {votes: 1, master: 2, want: true},
+		"the silent node still writes":       {votes: 1},
+		"the silent node is still in office": {votes: 1, master: 3},
+		"the master still hears that node":   {master: 2},
+	} {
+		r := newRig(t, 3, withPowerStatus, func(c *Config) { c.Quorum, c.DiskVotes = 3, 2 })
+		r.prove(3)
+		r.asks = true
+		r.misses(1, 3, 6*time.Second)
+		r.want("1: off 3", "1: askwitnesses")
+		r.tell(1, Witnessed{Node: 3, Ring: r.ring.Seq, Votes: c.votes, DiskMaster: c.master})
+		r.tell(1, OrderDue{Run: r.runs["1: off 3"], Reached: true})
+		r.misses(1, 3, overdue)
+		if got := slices.Contains(r.did, "1: permit"); got != c.want {
+			t.Errorf("%s: it has done %q", name, r.did)
+		}
+	}
+}
+
 // TestTimeout_NeedsAFreshReport: the node may have returned since the last one.
 func TestTimeout_NeedsAFreshReport(t *testing.T) {
 	t.Parallel()

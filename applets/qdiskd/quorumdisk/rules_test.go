@@ -474,6 +474,29 @@ func TestRules_NextInLine(t *testing.T) {
 	}
 }
 
+// TestRules_Abandoned: fenced may switch such a member off before corosync has dropped it.
+func TestRules_Abandoned(t *testing.T) {
+	t.Parallel()
+	start := func() *Core {
+		c := voter()
+		c.cfg.MaxPause = time.Minute
+		c.peers[3] = peer{everRead: true, block: Status{State: StateRunning}, misses: c.cfg.TKO + 1}
+		return c
+	}
+	checkRules(t, start, (*Core).Abandoned, []rule[Mask]{
+		{"a silent member", nil, MaskOf(3)},
+		{"it is only late", func(c *Core) { c.peers[3].misses-- }, 0},
+		{"its daemon was stopped", func(c *Core) { c.peers[3].block.State = StateNone }, 0},
+		{"it is no member", func(c *Core) { c.members = MaskOf(1, 2) }, 0},
+		{"it has a lease", func(c *Core) { c.peers[3].leasedUntil = c.now.Mono + 1 }, 0},
+		{"this node has not voted", func(c *Core) { c.ballot.cast = false }, 0},
+		{"there is no master", func(c *Core) { c.election.master = 0 }, 0},
+		{"the disk is silent here", func(c *Core) { c.now.Mono += c.cfg.renewWindow() + 1 }, 0},
+		{"the disk has just returned", func(c *Core) { c.pause.lostAt = c.now.Mono - time.Second }, 0},
+		{"this node has lost its link", func(c *Core) { c.own.Reach = ReachNoLink }, 0},
+	})
+}
+
 // A rule says what follows from one change of a core. The change may be nil.
 type rule[T comparable] struct {
 	name   string

@@ -254,3 +254,26 @@ func (c *Core) NextInLine() bool {
 	}
 	return c.cycle.failuresInARow == 0 && c.io.silentFor(c.now.Mono) <= c.cfg.renewWindow()
 }
+
+// Abandoned returns the members that the disk will not vote for in a ring of their own: they have stopped writing
+// heartbeats, and have no lease that outlasts this ring. It is empty unless this node has the votes by current news
+// from the disk, so that its master is in office.
+func (c *Core) Abandoned() (nodes Mask) {
+	cast, _ := c.voteValue()
+	if !cast || !c.ballot.cast {
+		return 0
+	}
+	// After a pause of the storage, the paths do not come back at the same moment. And a node that has lost its link
+	// is itself the one to go.
+	if c.lostDiskWithin(c.cfg.MaxPause) || c.own.Reach.lost() {
+		return 0
+	}
+	for id := range c.peers {
+		p := &c.peers[id]
+		silent := p.claimsPresence() && p.misses > c.cfg.TKO
+		if silent && c.members.Has(id) && p.leasedUntil <= c.now.Mono {
+			nodes = nodes.With(id)
+		}
+	}
+	return nodes
+}

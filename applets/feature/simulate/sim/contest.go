@@ -100,7 +100,7 @@ func (s *story) quickHang(h *host) {
 	}
 	s.await("flags down again", time.Minute, s.raceWayProblem)
 	limit := contestToken + 3*time.Second
-	if s.Nodes == 2 && !s.Flags {
+	if s.Nodes == 2 && !s.Flags && !s.Disk {
 		limit = 3 * contestToken // The token and consensus timeouts, a turn, and the order.
 	}
 	s.hang(h, limit)

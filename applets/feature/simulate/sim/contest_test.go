@@ -25,6 +25,14 @@ func TestContest_QuickHang(t *testing.T) {
 	}, "hangs")
 }
 
+// TestContest_QuickHangWithDisk: the same with a quorum disk, which is a witness of the silence.
+func TestContest_QuickHangWithDisk(t *testing.T) {
+	t.Parallel()
+	storiesWith(t, 2000, 24, func(seed uint64) Story {
+		return Story{Seed: seed, Nodes: 2 + int(seed%3), Contest: QuickHang, Disk: true, Services: seed%2 == 0}
+	}, "hangs")
+}
+
 // TestContest_SlowSplit: one node survives a slow or queued logoff, with flag guests and without.
 func TestContest_SlowSplit(t *testing.T) {
 	t.Parallel()

@@ -508,6 +508,12 @@ func (d *fencedProcess) Ask(q fenced.Question, answer func(uint32, error)) (canc
 	case fenced.DiskNext:
 		qdiskd := d.h.qdiskd
 		answer(oneIf(qdiskd != nil && qdiskd.core.Core().NextInLine()), nil)
+	case fenced.DiskWitness:
+		var disk api.DiskStatus
+		if qdiskd := d.h.qdiskd; qdiskd != nil {
+			disk = qdiskd.core.Status(d.h.w.cfg.Conf)
+		}
+		answer(q.Answer(disk), nil)
 	case fenced.UsesDLM:
 		answer(oneIf(d.h.usesDLM), nil)
 	case fenced.Restarting:

@@ -252,6 +252,9 @@ func (s *story) clusterConf() string {
 // diskConf returns the elements for a random quorum disk with enough votes to keep a single node quorate. It also
 // raises s.token to what the timeouts of that disk need.
 func (s *story) diskConf() string {
+	if s.Contest != NoContest { // Such a story is about the defaults.
+		return fmt.Sprintf(`<cman expected_votes="%d"/><quorumd label="story"/>`, 2*s.Nodes-1)
+	}
 	r := s.w.rng
 	flag := func(set bool) int {
 		if set {
