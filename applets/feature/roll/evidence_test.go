@@ -2,9 +2,14 @@ package roll
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/internal/api"
 )
 
 // TestEvidence counts the seconds until web, which has just arrived, has shown that it works.
@@ -47,6 +52,68 @@ func TestEvidence(t *testing.T) {
 		}
 		if got != c.want {
 			t.Errorf("%s: it is watched for %d s, want %d", name, got, c.want)
+		}
+	}
+}
+
+// databaseRoll is midRoll for a replicated database, whose instance on n2 has just started. extra is in the service db.
+func databaseRoll(t *testing.T, extra string) (snapshot, *Roll, *monitor) {
+	t.Helper()
+	s, r, m := midRoll(t, "")
+	doc, err := config.Parse("cluster.conf", []byte(`<cluster><rm>
+		<service name="pg" copies="all"><postgres name="pg" data="/srv/pg"/></service>
+		<service name="db"><promote service="pg"/><ip address="192.0.2.8"/>`+extra+`</service>
+		<service name="web"><script name="web" file="/etc/init.d/web"/></service>
+		<service name="report" depend="service:pg"/></rm></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	m.set = resource.Load(resource.Builtin(), doc.Root)
+	s.st.Services = append(s.st.Services, api.Service{Name: "service:pg@n2", InstanceOf: "service:pg",
+		InstanceOn: "n2", State: api.ServiceStarted, Owner: 2, OwnerName: "n2"})
+	m.trust(s.st, r)
+	return s, r, m
+}
+
+// TestEvidence_Database: the agent's checks are the proof, unless the service has a server that they say nothing about.
+// A new leader watches the instance on the last node, and no other.
+func TestEvidence_Database(t *testing.T) {
+	t.Parallel()
+	for extra, want := range map[string]int{"": 6, `<script name="pool" file="/etc/init.d/pool"/>`: 20} {
+		s, r, m := databaseRoll(t, extra)
+		s.st.Services[0].OwnerName = "n3"
+		primary, instances := 0, map[string]int{}
+		for second := range 30 {
+			found := m.assess(time.Unix(int64(second), 0), s, r, nil, nil)
+			if found.holding != nil {
+				primary = second + 1
+			}
+			for _, w := range found.watched {
+				instances[w.node] = second + 1
+			}
+		}
+		if primary != want || !maps.Equal(instances, map[string]int{"n2": 6}) {
+			t.Errorf("%q: db is watched for %d s, want %d; the instances for %v", extra, primary, want, instances)
+		}
+	}
+}
+
+func TestWouldRelyOn(t *testing.T) {
+	t.Parallel()
+	_, _, m := databaseRoll(t, "")
+	watched := []watchedInstance{{clone: "service:pg", node: "n2"}}
+	for _, c := range []struct {
+		service, to      string
+		withOthers, want bool
+	}{
+		{service: "service:web", to: "n2"},
+		{service: "service:web", to: "n2", withOthers: true, want: true},
+		{service: "service:db", to: "n1"},
+		{service: "service:db", to: "n2", want: true},
+		{service: "service:report", to: "n2", want: true},
+	} {
+		if got := m.wouldRelyOn(watched, c.service, c.to, c.withOthers); got != c.want {
+			t.Errorf("%+v: got %v", c, got)
 		}
 	}
 }

@@ -87,14 +87,38 @@ func graceHint(service string) string {
 }
 
 // proofTime returns for how long a service has to serve without a fault. asked says that a client of the roll asks it.
-func proofTime(check resource.HealthCheck, asked bool) time.Duration {
-	switch {
+func (m *monitor) proofTime(top *resource.Node, asked bool) time.Duration {
+	switch check, own := top.HealthCheck(), m.servingCheck(top); {
 	case check.URL != "" && asked: // Threshold attempts pass, and the client sees any fault between them.
 		return check.Interval * time.Duration(max(1, check.Threshold-1))
 	case check.URL != "" || check.Command != "": // The owner reports only a whole series of failed attempts.
 		return check.Interval*time.Duration(check.Threshold) + check.Timeout
+	case own > 0: // Its agents ask the servers as a health check would, and report the first failure.
+		return own * (resource.DefaultHealthThreshold - 1)
 	}
 	return DefaultSettle
+}
+
+// servingCheck returns how often the agents check that a service serves, with the clones that it promotes. It is 0
+// unless they can tell that of all its servers.
+func (m *monitor) servingCheck(top *resource.Node) (interval time.Duration) {
+	trees := []*resource.Node{top}
+	for _, clone := range m.set.Relations(top).Promotes {
+		trees = append(trees, m.set.ByID(clone))
+	}
+	for _, tree := range trees {
+		if tree == nil || tree.HasApplication() {
+			return 0
+		}
+		tree.All(func(n *resource.Node) {
+			for _, a := range n.Actions {
+				if n.Traits().ChecksServing && a.Name == "status" {
+					interval = max(interval, time.Duration(a.Interval)*time.Second)
+				}
+			}
+		})
+	}
+	return interval
 }
 
 // terms returns what the roll expects of a service. clients has an entry for each service that one of the roll's
@@ -116,7 +140,7 @@ func (m *monitor) terms(r *Roll, g *api.Service, clients map[string]error) verif
 		// Hold is how long the service must serve on its node. If that is shorter than the default, a fault of its
 		// client makes the time begin again (Doubted).
 		fault, asked := clients[g.Name]
-		t.Hold = min(proofTime(top.HealthCheck(), asked), DefaultSettle)
+		t.Hold = min(m.proofTime(top, asked), DefaultSettle)
 		t.Doubted = fault != nil && t.Hold < DefaultSettle
 	}
 	return t
@@ -128,6 +152,44 @@ type findings struct {
 	failing, recovered []failure
 	// holding says which service has yet to show that it works on its node, or is nil.
 	holding error
+	// watched are the instances of clones that have yet to show that. They are not in holding.
+	watched []watchedInstance
+}
+
+// watchedInstance says which instance is still being watched.
+type watchedInstance struct {
+	error
+	clone, node string
+}
+
+// instances returns the first of watched, or nil.
+func (f findings) instances() error {
+	if len(f.watched) == 0 {
+		return nil
+	}
+	return f.watched[0].error
+}
+
+// wouldRelyOn reports whether a move of a service to a node may make something rely on an instance that is still
+// watched there. withOthers says that other services would move along.
+func (m *monitor) wouldRelyOn(watched []watchedInstance, service, to string, withOthers bool) bool {
+	relations := m.set.Relations(m.set.ByID(service))
+	return slices.ContainsFunc(watched, func(w watchedInstance) bool {
+		needsIt := slices.Contains(relations.Promotes, w.clone) || relations.Naming(w.clone) != ""
+		return w.node == to && (needsIt || withOthers)
+	})
+}
+
+// trust waives the watch for the services that are running when a leader begins a turn. The last leader has left it the
+// instances on the node before.
+func (m *monitor) trust(st *api.Status, r *Roll) {
+	m.watch.Trust(st)
+	turn := slices.IndexFunc(r.Nodes, func(n Node) bool { return n.Step != StepDone })
+	for _, g := range st.Services {
+		if turn > 0 && g.InstanceOn == r.Nodes[turn-1].Name {
+			m.watch.Forget(g.Name)
+		}
+	}
 }
 
 // assess judges one snapshot. clients is as for terms. unserved has the errors of the clients, by their index in
@@ -147,7 +209,11 @@ func (m *monitor) assess(
 		case verify.Faulted:
 			f.recovered = append(f.recovered, failure{v.Err(), []string{g.Name}})
 		case verify.Holding:
-			f.holding = cmp.Or(f.holding, v.Err())
+			if g.InstanceOf != "" {
+				f.watched = append(f.watched, watchedInstance{v.Err(), g.InstanceOf, g.InstanceOn})
+			} else {
+				f.holding = cmp.Or(f.holding, v.Err())
+			}
 		}
 	}
 	// The roll is stalled if it waits for a service that no node may run. That failure blames no service.

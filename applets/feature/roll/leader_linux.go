@@ -31,8 +31,8 @@ import (
 
 const (
 	// lookEvery is the pause between two looks at the cluster. Our choice: it can be coarse, because the clients
-	// measure the outages.
-	lookEvery = 500 * time.Millisecond
+	// measure the outages. A wait begins with firstPause, and its pauses grow to a tenth of the time that has passed.
+	lookEvery, firstPause = 500 * time.Millisecond, 100 * time.Millisecond
 	// lookLimit bounds each question of a look. Our choice.
 	lookLimit = 10 * time.Second
 	// firstReminder is when a wait first says what it waits for. The pauses then grow up to maxReminderPause. Our
@@ -122,7 +122,7 @@ func (l *leader) turn(ctx context.Context, node string) error {
 	// Services that are running before the first turn need not prove themselves again. A leader that begins in the
 	// middle of a turn cannot assume that, because the services may have just moved.
 	if !l.begun && l.roll.Node(node).Step == StepPending {
-		l.monitor.watch.Trust(s.st)
+		l.monitor.trust(s.st, l.roll)
 	}
 	l.begun = true
 	for _, n := range l.roll.Nodes {
@@ -189,7 +189,8 @@ func takeSnapshot(ctx context.Context, env platform.Env) (snapshot, error) {
 
 // retry calls try until it returns nil or a fatal error, or until limit has passed.
 func retry(ctx context.Context, clock platform.Clock, limit time.Duration, try func() error) (err error) {
-	for range platform.Poll(ctx, clock, lookEvery, limit) {
+	pause := func(waited time.Duration) time.Duration { return min(max(firstPause, waited/10), lookEvery) }
+	for range platform.PollPaced(ctx, clock, pause, limit) {
 		err = try()
 		if err == nil {
 			return nil

@@ -335,6 +335,27 @@ func TestRoll_FallsBack(t *testing.T) {
 	}
 }
 
+// TestRoll_WatchesInstancesWhileServicesMove: shop does not wait for the instance of web on n1, but the standby of n2
+// does. So when that instance fails, the one on n2 has never stopped.
+func TestRoll_WatchesInstancesWhileServicesMove(t *testing.T) {
+	t.Parallel()
+	nodes := startCluster(t, strings.NewReplacer(`"web" domain="d"`, `"web" copies="all"`,
+		`init.d/web"/>`, `init.d/web"><action name="status" interval="1"/></script>`).Replace(threeNodes))
+	n1, n2 := nodes[0], nodes[1]
+	n1.Must("clusvcadm", "-e", "shop", "-m", "n2")
+	n1.Must("haobox", "service", "start", "web")
+	n2.Write("web", "from the first start")
+	n1.roll(func(line string, _ *exec.Cmd) {
+		if strings.Contains(line, "Watching the services: web") {
+			n1.remove("web")
+		}
+	}, 1, "shop has moved from n2 to n1", "--yes", "--nodes", "n1,n2,n3", "--", "patch-me")
+	n1.story("n1 runs")
+	if text, _ := os.ReadFile(n2.Root + "/web"); string(text) != "from the first start" {
+		t.Error("the instance on n2 was stopped")
+	}
+}
+
 // TestRoll_Interrupts has a service that restarts with another one, which is not running when the roll is planned.
 func TestRoll_Interrupts(t *testing.T) {
 	t.Parallel()

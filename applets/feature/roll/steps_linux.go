@@ -18,6 +18,7 @@
 package roll
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -264,6 +265,9 @@ func (l *leader) drain(ctx context.Context, node string) error {
 // steer saves services a second move. The standby might send a service to a node whose turn is still to come, so steer
 // first moves that service to a node that is done. It leaves a service to rgmanager if moving it alone would interrupt
 // another service.
+//
+// steer also waits until the instances on the last node have held, because the standby stops those of this one.
+// Meanwhile it moves the services that do not need them, so that their own watch runs at the same time.
 func (l *leader) steer(ctx context.Context, node string) error {
 	tried := map[string]bool{}
 	for {
@@ -273,17 +277,34 @@ func (l *leader) steer(ctx context.Context, node string) error {
 			return err
 		}
 		service, to, err := l.nextMove(ctx, s.st, node, tried)
-		if err != nil || service == "" {
+		switch {
+		case err != nil:
 			return err
+		case service != "":
+			tried[service] = true
+			err = l.whileLooking(ctx, func(ctx context.Context) error {
+				return l.requestMove(ctx, moveAction(service), service, s.st.Node(to))
+			})
+		case l.watchedInstances() != nil:
+			l.run.Sayf("  Watching the services: %v.", l.found.instances())
+			err = l.await(ctx, l.limit+DefaultSettle, func(s snapshot) error {
+				return cmp.Or(s.allRun(l.roll), l.found.instances())
+			})
+		default:
+			return nil
 		}
-		tried[service] = true
-		err = l.whileLooking(ctx, func(ctx context.Context) error {
-			return l.requestMove(ctx, moveAction(service), service, s.st.Node(to))
-		})
 		if err != nil {
 			return err
 		}
 	}
+}
+
+// watchedInstances returns the instances that the roll is waiting for. With a fixed time for each move, there are none.
+func (l *leader) watchedInstances() []watchedInstance {
+	if !l.roll.Adaptive {
+		return nil
+	}
+	return l.found.watched
 }
 
 // requestMove has a service relocated or migrated, and waits for the result. Any goroutine may call it.
@@ -302,8 +323,8 @@ func (l *leader) requestMove(ctx context.Context, action, service string, to *ap
 }
 
 // nextMove returns the next move of steer, or no service. It chooses a service on node that:
-//   - the standby would send to a node whose turn is still to come;
-//   - can move cleanly to a node that is done;
+//   - the standby would send to a node whose turn is still to come, or that can go ahead while instances are watched;
+//   - can move cleanly to a node that is done, and would not rely on such an instance there;
 //   - is not affected by the move of another service, and has not been tried.
 func (l *leader) nextMove(
 	ctx context.Context, st *api.Status, node string, tried map[string]bool,
@@ -313,7 +334,7 @@ func (l *leader) nextMove(
 		return "", "", fmt.Errorf("ask rgmanager what would move: %w", err)
 	}
 	// dependents are the services that the move of another would affect. targets has the new node of each candidate.
-	dependents, targets := map[string]bool{}, map[string]string{}
+	dependents, targets, watched := map[string]bool{}, map[string]string{}, l.watchedInstances()
 	for _, g := range movable(st, node) {
 		after := (&api.Status{Services: standby.After}).Service(g.Name)
 		wouldMoveTwice := after != nil && awaitsTurn(l.roll, after.OwnerName)
@@ -326,7 +347,9 @@ func (l *leader) nextMove(
 			for _, other := range plan.Others {
 				dependents[other.Service] = true
 			}
-			if wouldMoveTwice && movesCleanly(plan, g.Name, node, to) {
+			goesAhead := watched != nil && after != nil && after.OwnerName == to
+			safe := !l.monitor.wouldRelyOn(watched, g.Name, to, len(plan.Others) > 0)
+			if (wouldMoveTwice || goesAhead) && safe && movesCleanly(plan, g.Name, node, to) {
 				targets[g.Name] = to
 				break
 			}
@@ -371,8 +394,7 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 		return err
 	}
 	hold := time.Duration(l.roll.SettleSeconds) * time.Second
-	// holding says which service has yet to show that it works on its node, or is nil.
-	switch missing := l.found.holding; {
+	switch missing := l.holding(); {
 	case l.checkHeld(hold) == nil:
 		return nil
 	case !l.roll.Adaptive:
@@ -394,11 +416,21 @@ func (l *leader) settle(ctx context.Context, check func(snapshot) error) (err er
 func (l *leader) checkHeld(hold time.Duration) error {
 	switch quiet := l.env.Clock.Now().Sub(l.lastMove); {
 	case l.roll.Adaptive && quiet >= quietFor:
-		return l.found.holding
+		return l.holding()
 	case quiet < hold:
 		return settling{quiet, hold}
 	}
 	return nil
+}
+
+// holding says which service has yet to show that it works on its node, or is nil. The instances of a node that has
+// rejoined are left to steer, if another turn follows.
+func (l *leader) holding() error {
+	n, nodes := l.roll.Current(), l.roll.Nodes
+	if n.Step == StepRejoin && n.Name != nodes[len(nodes)-1].Name {
+		return l.found.holding
+	}
+	return cmp.Or(l.found.holding, l.found.instances())
 }
 
 // runCommand has the node run the command, and waits for the result. It never ends the command: a package manager
