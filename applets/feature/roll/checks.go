@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/applets/rgmanager/agents"
@@ -21,6 +22,11 @@ import (
 // maxLag is how many bytes a standby may lack and still count as having caught up. It is one segment of PostgreSQL's
 // log: under load a standby is never quite level.
 const maxLag = 16 << 20
+
+// fatal is an error that ends a wait at once.
+type fatal struct{ error }
+
+func (f fatal) Unwrap() error { return f.error }
 
 // snapshot is the cluster at one moment. Each of its checks returns nil, or says what is missing.
 type snapshot struct {
@@ -145,6 +151,20 @@ func (s snapshot) joined(node string) error {
 		return fmt.Errorf("rgmanager is not working on %s", node)
 	case n.Checking:
 		return fmt.Errorf("%s is still checking what it needs for the services", node)
+	}
+	return nil
+}
+
+// provenSince checks that the fence devices of a node have been asked since it has left the cluster. left is zero if
+// it was not seen to. The error is fatal if no such proof will come by itself.
+func provenSince(proofs []api.ProofStatus, node string, left, now time.Time) error {
+	i := slices.IndexFunc(proofs, func(s api.ProofStatus) bool { return s.Name == node })
+	if i < 0 || left.IsZero() || proofs[i].WaitReason != "" {
+		return fatal{fmt.Errorf("fenced will not prove the fencing of %s by itself", node)}
+	}
+	// Ages are compared, because the time of a proof follows the time of day when that is set.
+	if p := proofs[i].Proof; p == nil || now.Sub(p.Time) >= now.Sub(left) {
+		return fmt.Errorf("the fencing of %s has not been proven since its reboot", node)
 	}
 	return nil
 }

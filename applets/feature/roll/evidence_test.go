@@ -56,7 +56,7 @@ func TestEvidence(t *testing.T) {
 	}
 }
 
-// databaseRoll is midRoll for a replicated database, whose instance on n2 has just started. extra is in the service db.
+// databaseRoll is midRoll for a replicated database, whose instance on n2 has just started. db also has extra.
 func databaseRoll(t *testing.T, extra string) (snapshot, *Roll, *monitor) {
 	t.Helper()
 	s, r, m := midRoll(t, "")
@@ -75,7 +75,7 @@ func databaseRoll(t *testing.T, extra string) (snapshot, *Roll, *monitor) {
 	return s, r, m
 }
 
-// TestEvidence_Database: the agent's checks are the proof, unless the service has a server that they say nothing about.
+// TestEvidence_Database: the agent's checks are the proof, unless the service has a server that they do not ask.
 // A new leader watches the instance on the last node, and no other.
 func TestEvidence_Database(t *testing.T) {
 	t.Parallel()
@@ -114,6 +114,29 @@ func TestWouldRelyOn(t *testing.T) {
 	} {
 		if got := m.wouldRelyOn(watched, c.service, c.to, c.withOthers); got != c.want {
 			t.Errorf("%+v: got %v", c, got)
+		}
+	}
+}
+
+func TestProvenSince(t *testing.T) {
+	t.Parallel()
+	left, now := time.Unix(100, 0), time.Unix(110, 0)
+	older, newer := &api.Proof{Time: time.Unix(99, 0)}, &api.Proof{Time: time.Unix(109, 0)}
+	for name, c := range map[string]struct {
+		status       api.ProofStatus
+		left         time.Time
+		proven, asks bool
+	}{
+		"after the reboot":     {status: api.ProofStatus{Name: "n1", Proof: newer}, left: left, proven: true},
+		"before it":            {status: api.ProofStatus{Name: "n1", Proof: older}, left: left},
+		"never":                {status: api.ProofStatus{Name: "n1"}, left: left},
+		"it has not left":      {status: api.ProofStatus{Name: "n1", Proof: newer}, asks: true},
+		"fenced does not ask":  {status: api.ProofStatus{Name: "n1", WaitReason: "off"}, left: left, asks: true},
+		"that of another node": {status: api.ProofStatus{Name: "n2", Proof: newer}, left: left, asks: true},
+	} {
+		err := provenSince([]api.ProofStatus{c.status}, "n1", c.left, now)
+		if (err == nil) != c.proven || errors.As(err, new(fatal)) != c.asks {
+			t.Errorf("%s: %v", name, err)
 		}
 	}
 }

@@ -180,8 +180,8 @@ func (m *monitor) wouldRelyOn(watched []watchedInstance, service, to string, wit
 	})
 }
 
-// trust waives the watch for the services that are running when a leader begins a turn. The last leader has left it the
-// instances on the node before.
+// trust waives the watch for the services that are running when a leader begins a turn. The last leader has left it
+// the instances on the node before.
 func (m *monitor) trust(st *api.Status, r *Roll) {
 	m.watch.Trust(st)
 	turn := slices.IndexFunc(r.Nodes, func(n Node) bool { return n.Step != StepDone })

@@ -48,11 +48,6 @@ var errHalted = errors.New("an administrator stopped it")
 // timeout is the error of a wait that has reached its limit.
 type timeout struct{ error }
 
-// fatal is an error that ends a wait at once.
-type fatal struct{ error }
-
-func (f fatal) Unwrap() error { return f.error }
-
 // Kind is the roll as a long operation. A leader that takes over from a lost one only brings the roll to a stop.
 var Kind = longop.Kind[Roll]{
 	Policy: longop.Policy{Name: api.RollKind, Permission: access.Root, OnLoss: longop.Fail, Graceful: true},
@@ -76,6 +71,8 @@ type leader struct {
 	begun bool
 	// lastMove is when a service was last seen to arrive on another node.
 	lastMove time.Time
+	// leftAt is when the node whose turn it is was first seen to be away for its reboot, or zero.
+	leftAt time.Time
 	// stopping is nil until windDown begins. From then on, a failed service or a lost node no longer ends a wait.
 	stopping *fallback
 }

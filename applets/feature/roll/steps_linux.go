@@ -41,6 +41,9 @@ const (
 	servedFor = time.Second
 	// quietFor is how long a failback or an instance gets to begin after a standby has ended. Our choice.
 	quietFor = 2 * time.Second
+	// joinProofLimit is how long fenced gets to prove the fencing of a node that has joined. Our choice: it takes a
+	// few calls to z/VM.
+	joinProofLimit = 5 * time.Second
 	// shownLines is how much of the output of a command that has failed is shown. Our choice.
 	shownLines = 10
 )
@@ -51,6 +54,7 @@ func (l *leader) rollNode(ctx context.Context, node string) error {
 	r := l.roll
 	turn := slices.IndexFunc(r.Nodes, func(n Node) bool { return n.Name == node })
 	l.run.Sayf("%s (%d of %d)", node, turn+1, len(r.Nodes))
+	l.leftAt = time.Time{}
 	steps := []func(context.Context, string) error{
 		l.skipFinishedReboot, l.retryStranded, l.drain, l.runCommand, l.reboot, l.rejoin,
 	}
@@ -299,7 +303,7 @@ func (l *leader) steer(ctx context.Context, node string) error {
 	}
 }
 
-// watchedInstances returns the instances that the roll is waiting for. With a fixed time for each move, there are none.
+// watchedInstances returns the instances that the roll waits for. With a fixed time for each move, there are none.
 func (l *leader) watchedInstances() []watchedInstance {
 	if !l.roll.Adaptive {
 		return nil
@@ -519,6 +523,9 @@ func (l *leader) reboot(ctx context.Context, node string) error {
 
 // rebooted checks that the node whose turn it is has come back from the reboot that is recorded.
 func (l *leader) rebooted(ctx context.Context, s snapshot, node string) error {
+	if n := s.st.Node(node); n != nil && !n.Online && l.leftAt.IsZero() {
+		l.leftAt = l.env.Clock.Now()
+	}
 	now, err := l.lookAtMember(ctx, s, node)
 	if err == nil && now.BootID == l.roll.Current().BootID {
 		return stillUp{fmt.Errorf("%s has not rebooted", node)}
@@ -566,8 +573,26 @@ func (l *leader) rejoin(ctx context.Context, node string) error {
 	})
 }
 
-// proveFencing asks the fence devices now, because the last proof may be older than the reboot.
+// awaitJoinProof waits for the proof that fenced makes by itself when a node has joined.
+func (l *leader) awaitJoinProof(ctx context.Context, node string) error {
+	return retry(ctx, l.env.Clock, joinProofLimit, func() error {
+		proofs, err := api.GetProofs.Call(ctx, l.daemons)
+		if err != nil {
+			return err
+		}
+		return provenSince(proofs, node, l.leftAt, l.env.Clock.Now())
+	})
+}
+
+// proveFencing needs a proof that is not older than the reboot. It asks the fence devices only if fenced does not,
+// because the logins take turns.
 func (l *leader) proveFencing(ctx context.Context, node string) error {
+	if l.awaitJoinProof(ctx, node) == nil {
+		s, err := takeSnapshot(ctx, l.env)
+		if err == nil && s.canFence(node) == nil {
+			return nil
+		}
+	}
 	return l.await(ctx, min(l.limit, briefLimit), func(snapshot) error {
 		err := l.whileLooking(ctx, func(ctx context.Context) error {
 			const insist = false // Repeating a refused password could lock the account.
