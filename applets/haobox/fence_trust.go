@@ -5,7 +5,6 @@ package haobox
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
@@ -14,6 +13,9 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/applets/haobox/fencedevice"
 	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 func (d *deviceCommands) trustCommand() *cli.Command {
@@ -38,7 +40,7 @@ func (d *deviceCommands) trust(c *cli.Context) (err error) {
 		ChangeOptions: changeOptions(c),
 	}
 	if c.IsSet("certificate") {
-		if in.Certificate, err = os.ReadFile(in.File); err != nil {
+		if in.Certificate, err = platform.ReadFileAtMost(host.NewFS(""), in.File, sizelimit.Certificates); err != nil {
 			return err
 		}
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/util/getopt"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // RGTest registers rg_test as one of the binary's commands.
@@ -184,7 +185,7 @@ func (t *rgTestCmd) parse(args []string, i int) *xmldoc.Document {
 		fmt.Fprintln(t.out, "Error parsing (null)") // This is how C prints the missing argument.
 		return nil
 	}
-	text, err := t.env.FS.ReadFile(args[i])
+	text, err := platform.ReadFileAtMost(t.env.FS, args[i], sizelimit.Config)
 	if err == nil {
 		var doc *xmldoc.Document
 		doc, err = xmldoc.Parse(args[i], text)
