@@ -4,6 +4,7 @@
 // as it should.
 //
 //	bench [-n ROUNDS] [-links DIR] [-dist DIR] [NAME ...]
+//	bench width [OPTION ...]
 //
 // What is measured of a command is what wait4(2) says of it and of the children
 // it waited for. A new process starts with the peak memory of the process that
@@ -11,11 +12,12 @@
 // line "floor" shows what /bin/true gets that way.
 //
 // Each NAME selects a pair of benches.go; without any, all are run. The name corosync selects the benchmarks of our
-// corosync client instead, which are not a pair of commands.
+// corosync client instead, which are not a pair of commands. width.go describes the second form.
 package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -35,7 +37,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// measureVariable makes the program measure one command, its arguments.
+// measureVariable makes the program measure one command, its arguments. Its value is the file for the output.
 const measureVariable = "HAOBOX_BENCH_MEASURE"
 
 // serverLimit bounds the start of the simulated z/VM; it takes some
@@ -46,12 +48,22 @@ const serverLimit = 20 * time.Second
 // seconds.
 const commandLimit = 2 * time.Minute
 
+// signalled plus the number of a signal is the exit status of a command that it has ended, as a shell reports it.
+const signalled = 128
+
 func main() {
-	if os.Getenv(measureVariable) != "" {
-		measure(os.Args[1:])
-		return
+	var err error
+	switch args := os.Args[1:]; {
+	case os.Getenv(measureVariable) != "":
+		measure(args)
+	case len(args) > 0 && args[0] == widthName:
+		err = width(os.Stdout, args[1:])
+	case len(args) == 2 && args[0] == stageName:
+		err = widthStage(os.Stdout, args[1])
+	default:
+		err = run(os.Stdout, args)
 	}
-	if err := run(os.Stdout, os.Args[1:]); err != nil {
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
@@ -67,19 +79,24 @@ type sample struct {
 	Fault string `json:",omitempty"`
 }
 
-// measure runs one command with standard input and error of this process and
-// its output thrown away, and writes a sample to standard output. It uses
+// measure runs one command with the standard input of this process, and writes a sample to standard output. It uses
 // little memory of its own, see the package comment.
 func measure(args []string) {
-	null, err := os.OpenFile(os.DevNull, os.O_WRONLY, 0)
+	output, err := os.Create(os.Getenv(measureVariable))
 	if err != nil {
 		fmt.Printf(`{"Fault":%q}`, err)
 		return
 	}
 	_ = os.Unsetenv(measureVariable)
+	errorOutput := output
+	if output.Name() == os.DevNull {
+		errorOutput = os.Stderr
+	}
 	start := time.Now()
-	pid, err := syscall.ForkExec(args[0], args,
-		&syscall.ProcAttr{Env: os.Environ(), Files: []uintptr{0, null.Fd(), 2}})
+	pid, err := syscall.ForkExec(args[0], args, &syscall.ProcAttr{
+		Env: os.Environ(), Files: []uintptr{0, output.Fd(), errorOutput.Fd()},
+		Sys: &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}, // commandLimit kills only this process.
+	})
 	if err != nil {
 		fmt.Printf(`{"Fault":%q}`, err)
 		return
@@ -96,7 +113,7 @@ func measure(args []string) {
 	wall := time.Since(start)
 	code := status.ExitStatus()
 	if status.Signaled() {
-		code = 128 + int(status.Signal()) // as a shell reports it
+		code = signalled + int(status.Signal())
 	}
 	fmt.Printf(`{"Wall":%d,"CPU":%d,"Peak":%d,"Code":%d}`, wall, usage.Utime.Nano()+usage.Stime.Nano(),
 		usage.Maxrss, code)
@@ -116,7 +133,7 @@ func (b bench) sampleOf(args []string) (sample, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), commandLimit)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, self, append([]string{path}, args[1:]...)...)
-	cmd.Env = append(append(os.Environ(), measureVariable+"=1"), b.env...)
+	cmd.Env = append(append(os.Environ(), measureVariable+"="+cmp.Or(b.output, os.DevNull)), b.env...)
 	cmd.Stdin = strings.NewReader(b.stdin)
 	var stderr bytes.Buffer
 	cmd.Stderr = &stderr
@@ -231,6 +248,8 @@ type bench struct {
 	stdin string
 	// env is added to the environment of ours and other.
 	env []string
+	// output is a file for all that a command prints. Without one, its errors are reported, and the rest is dropped.
+	output string
 	// net runs all three in a network namespace of its own.
 	net bool
 }
