@@ -42,7 +42,7 @@ func (t tool) complete(app *cli.App, words []string) error {
 // current is the word that is being typed. The caller drops the choices that do not begin with it.
 func (t tool) choices(app *cli.App, before []string, current string) (out []string) {
 	root := &cli.Command{Flags: app.Flags, Subcommands: app.Commands}
-	command := root
+	parent, command := root, root
 	var args []string  // the operands of command so far
 	pendingValue := "" // the placeholder of the option whose value comes next
 	for _, word := range before {
@@ -54,7 +54,7 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 		case command == root && word == "help": // It is followed by the same names as haobox itself.
 			continue
 		case sub != nil && args == nil:
-			command = sub
+			parent, command = command, sub
 		default:
 			args = append(args, word)
 		}
@@ -65,7 +65,7 @@ func (t tool) choices(app *cli.App, before []string, current string) (out []stri
 	case strings.HasPrefix(current, "-"):
 		return optionsOf(command)
 	case len(command.Subcommands) == 0:
-		return t.operandChoices(command, args)
+		return t.operandChoices(parent, command, args)
 	case args != nil: // An unknown subcommand was typed.
 		return nil
 	}
@@ -103,8 +103,11 @@ func optionsOf(command *cli.Command) (out []string) {
 
 // operandChoices returns the choices for the operand that follows the given ones. The placeholders in the command's
 // ArgsUsage say which kind it is. For "haobox plan", the first operand is an event, and planEvents has the rest.
-func (t tool) operandChoices(command *cli.Command, given []string) (out []string) {
+func (t tool) operandChoices(parent, command *cli.Command, given []string) (out []string) {
 	kinds := strings.ReplaceAll(command.ArgsUsage, " | ", "|") // Alternatives count as one placeholder.
+	if parent.Name == "service" {                              // Its commands call the service NAME.
+		kinds = strings.Replace(kinds, "NAME", "SERVICE", 1)
+	}
 	if command.Name == "plan" && given == nil {
 		for event := range planEvents {
 			out = append(out, event)
