@@ -2,6 +2,7 @@ package executor_test
 
 import (
 	"fmt"
+	"reflect"
 	"strings"
 
 	"github.com/haobox/haobox/applets/rgmanager/executor"
@@ -89,6 +90,9 @@ func (p *play) doClones(w []string) bool {
 		}
 	case "waits":
 		for _, s := range p.any().Core().Report().Services {
+			if alone, _ := p.any().Core().ReportOn(s.Name); !reflect.DeepEqual(alone, s) {
+				fmt.Fprintf(&p.out, "    ReportOn has %+v, but Report %+v\n", alone, s)
+			}
 			if s.Wait.Text != "" {
 				fmt.Fprintf(&p.out, "    %s (%s %s): %s\n", s.Name, s.Wait.For, s.Wait.On, s.Wait.Text)
 			}

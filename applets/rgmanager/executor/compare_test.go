@@ -40,6 +40,9 @@ func TestInventories_ReachTheStatus(t *testing.T) {
 	if got := c.Report().Services[0].Differences; !slices.Equal(got, []string{want}) {
 		t.Errorf("got %q, want %q", got, want)
 	}
+	if got, _ := c.ReportOn("service:web"); !slices.Equal(got.Differences, []string{want}) {
+		t.Errorf("for one service: got %q, want %q", got.Differences, want)
+	}
 	c.st.Node(2).Member = false
 	if got := c.Report().Services[0].Differences; got != nil {
 		t.Errorf("a node that is gone still counts: %q", got)

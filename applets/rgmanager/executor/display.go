@@ -37,6 +37,29 @@ func (rr *reporter) Report() Status {
 	return status
 }
 
+// ReportOn returns one service as Report has it, by its full name, without the work for all others.
+func (rr *reporter) ReportOn(service string) (shown api.Service, found bool) {
+	r := rr.st.Records[service]
+	if r == nil {
+		return shown, false
+	}
+	// Only the first instance of a clone shows the differences, so addDifferences has to see them all.
+	names := []string{service}
+	if clone := rr.st.PolicyOf(r).InstanceOf; clone != "" {
+		names = append(names, rr.Instances(clone)...)
+		slices.Sort(names)
+		names = slices.Compact(names)
+	}
+	var related []api.Service
+	for _, name := range names {
+		related = append(related, rr.serviceStatus(rr.st, rr.st.Records[name], rr.clock.Now()))
+	}
+	rr.addDifferences(related)
+	shown = related[slices.Index(names, service)]
+	rr.completeService(&shown)
+	return shown, true
+}
+
 // completeService turns a service of Status into the one that people are shown.
 func (rr *reporter) completeService(shown *api.Service) {
 	r := rr.st.Records[shown.Name]

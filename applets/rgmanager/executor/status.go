@@ -69,40 +69,45 @@ func (rr *reporter) RecoveringFrom(service string) string {
 
 // serviceStatuses returns all services of a state, sorted by name. now is a cluster time.
 func (rr *reporter) serviceStatuses(s *state.State, now time.Time) (all []api.Service) {
+	for _, r := range s.OrderedRecords() {
+		all = append(all, rr.serviceStatus(s, r, now))
+	}
+	slices.SortFunc(all, byName)
+	return all
+}
+
+// serviceStatus returns one service of a state. now is a cluster time.
+func (rr *reporter) serviceStatus(s *state.State, r *state.Record, now time.Time) api.Service {
 	name := func(id cluster.NodeID) string {
 		if id == 0 {
 			return ""
 		}
 		return s.NodeName(id)
 	}
-	for _, r := range s.OrderedRecords() {
-		g := api.Service{
-			Name: r.Name, FormerName: r.FormerName, State: r.State, StateName: r.State.String(), Flags: r.Flags,
-			Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
-			Restarts: r.Restarts, Reason: r.FailureReason, Successor: name(r.Successor),
-			InstanceOf: s.PolicyOf(r).InstanceOf, InstanceOn: name(s.PolicyOf(r).InstanceOn),
-			Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
-			Role: s.Promotion.Role(r), Health: s.HealthChecks.Of(r),
-			StopSeconds: r.StopSeconds, StartSeconds: r.StartSeconds,
-		}
-		// A retry is shown only if it is the next thing that is due, and follows a failure. The back-off of a health
-		// check takes its place.
-		retryIsNext := r.RetryAt != 0 && r.RetryAt == r.DueAt()
-		hasFailed := g.Failures.Count > 0 || len(r.Fencings) > 0
-		if retryIsNext && hasFailed {
-			g.RetryAt = time.Unix(r.RetryAt, 0).UTC()
-		}
-		if g.Health.BackingOff {
-			g.RetryAt = time.Unix(r.HealthCheck.Recovery.BackOffUntil, 0).UTC()
-		}
-		if r.StateChangedAt != 0 {
-			g.Transition = time.Unix(r.StateChangedAt, 0).UTC()
-		}
-		rr.toTimeOfDay(&g) // The times above are cluster times.
-		all = append(all, g)
+	g := api.Service{
+		Name: r.Name, FormerName: r.FormerName, State: r.State, StateName: r.State.String(), Flags: r.Flags,
+		Owner: r.Owner, OwnerName: name(r.Owner), LastOwner: r.LastOwner, LastOwnerName: name(r.LastOwner),
+		Restarts: r.Restarts, Reason: r.FailureReason, Successor: name(r.Successor),
+		InstanceOf: s.PolicyOf(r).InstanceOf, InstanceOn: name(s.PolicyOf(r).InstanceOn),
+		Failures: s.Failures.FailuresOf(r, now.Unix()), Missing: r.Lack.Subtrees, StopFailedOn: r.StopFailedOn,
+		Role: s.Promotion.Role(r), Health: s.HealthChecks.Of(r),
+		StopSeconds: r.StopSeconds, StartSeconds: r.StartSeconds,
 	}
-	slices.SortFunc(all, byName)
-	return all
+	// A retry is shown only if it is the next thing that is due, and follows a failure. The back-off of a health
+	// check takes its place.
+	retryIsNext := r.RetryAt != 0 && r.RetryAt == r.DueAt()
+	hasFailed := g.Failures.Count > 0 || len(r.Fencings) > 0
+	if retryIsNext && hasFailed {
+		g.RetryAt = time.Unix(r.RetryAt, 0).UTC()
+	}
+	if g.Health.BackingOff {
+		g.RetryAt = time.Unix(r.HealthCheck.Recovery.BackOffUntil, 0).UTC()
+	}
+	if r.StateChangedAt != 0 {
+		g.Transition = time.Unix(r.StateChangedAt, 0).UTC()
+	}
+	rr.toTimeOfDay(&g) // The times above are cluster times.
+	return g
 }
 
 // Weight returns what this node's services count in a fence race, in which the heavier side of a split fences first.

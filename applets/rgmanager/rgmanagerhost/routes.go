@@ -353,12 +353,10 @@ func (h *daemonHost) why(ctx context.Context, asked string) (api.Why, error) {
 	var live []api.Event
 	err := h.whenManaging(ctx, func() error {
 		name := h.Core().FullName(asked)
-		for _, g := range h.Core().Report().Services {
-			if g.Name == name {
-				out.Service, out.Unready = g, h.Core().Unready(name)
-				live = h.decisionEvents(h.Core().Why(name))
-				return nil
-			}
+		if g, found := h.Core().ReportOn(name); found {
+			out.Service, out.Unready = g, h.Core().Unready(name)
+			live = h.decisionEvents(h.Core().Why(name))
+			return nil
 		}
 		if instances := h.Core().Instances(name); instances != nil {
 			return unixhttp.Refuse(http.StatusNotFound,

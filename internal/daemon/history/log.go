@@ -186,9 +186,22 @@ func (l *Log) Events(q api.EventQuery) []api.Event {
 		return l.where(q.Last, selected)
 	}
 	eras := l.eras(q.Service)
-	return underName(l.where(q.Last, func(e *entry) bool {
+	return underName(l.during(eras, q.Kind).where(q.Last, func(e *entry) bool {
 		return selected(e) && slices.ContainsFunc(eras, func(x era) bool { return x.covers(&e.Event) })
 	}), q.Service)
+}
+
+// during returns the part of the log that can have the events of one kind in these eras. "" means all kinds.
+func (l *Log) during(eras []era, kind api.EventKind) *Log {
+	if kind == "" {
+		return l
+	}
+	part := &Log{subjects: map[subject][]entry{}}
+	for _, x := range eras {
+		s := subject{kind, x.name}
+		part.subjects[s] = l.subjects[s]
+	}
+	return part
 }
 
 // LastErrors returns the error from the newest output of each service, sorted by service.

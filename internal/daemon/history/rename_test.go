@@ -21,12 +21,14 @@ func TestEvents_FollowRenames(t *testing.T) {
 		d.Serial = uint64(i)
 		l.Add(d.Event(time.Date(2027, 1, 1, i, 0, 0, 0, time.UTC).Unix()))
 	}
-	var got []string
-	for _, e := range l.Events(api.EventQuery{Service: "a"}) {
-		got = append(got, e.Service+e.Decision.Service+e.Decision.Why)
-	}
-	if diff := cmp.Diff([]string{"aa1", "aa2", "aa3", "aa4", "aa5"}, got); diff != "" {
-		t.Errorf("(-want +got):\n%s", diff)
+	for _, kind := range []api.EventKind{"", api.EventDecided} {
+		var got []string
+		for _, e := range l.Events(api.EventQuery{Kind: kind, Service: "a"}) {
+			got = append(got, e.Service+e.Decision.Service+e.Decision.Why)
+		}
+		if diff := cmp.Diff([]string{"aa1", "aa2", "aa3", "aa4", "aa5"}, got); diff != "" {
+			t.Errorf("kind %q (-want +got):\n%s", kind, diff)
+		}
 	}
 	if first := l.Events(api.EventQuery{})[2]; first.Decision.Service != "b" {
 		t.Errorf("the query has changed the log: %+v", first.Decision)

@@ -1,9 +1,8 @@
 package history
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
+	"sync"
 
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/api"
@@ -18,6 +17,15 @@ type Source struct {
 	Files  platform.FS
 	// Conf names the cluster. If it is nil, no file is read.
 	Conf *config.Config
+
+	// kept returns the file as it was at the first call. If it is nil, each question reads the file.
+	kept func() *Log
+}
+
+// ReadingOnce returns a source for many questions at one moment, which reads the file at most once.
+func (s Source) ReadingOnce() Source {
+	s.kept = sync.OnceValue(s.read)
+	return s
 }
 
 // Events returns the events that q selects, oldest first. An error says why the daemon did
@@ -27,20 +35,24 @@ func (s Source) Events(ctx context.Context, q api.EventQuery) ([]api.Event, erro
 	if err == nil || s.Conf == nil {
 		return events, err
 	}
-	text, _ := File(string(s.Daemon), s.Conf.Name).Read(s.Files) // After an error, use what was read before it.
-	if len(text) == 0 {
+	read := s.read
+	if s.kept != nil {
+		read = s.kept
+	}
+	saved := read()
+	if saved == nil {
 		return nil, err
 	}
-	// This filter only saves time: "haobox cluster report" asks once for each service, and need not decode the lines
-	// of the others each time. l.Events makes the exact selection.
-	name, _ := json.Marshal(q.Service) // a string cannot fail
-	var lines []byte
-	for line := range bytes.Lines(text) {
-		if q.Service == "" || bytes.Contains(line, name) {
-			lines = append(lines, line...)
-		}
+	return saved.Events(q), err
+}
+
+// read returns the log in the daemon's file, or nil if there is none.
+func (s Source) read() *Log {
+	text, _ := File(string(s.Daemon), s.Conf.Name).Read(s.Files) // After an error, use what was read before it.
+	if len(text) == 0 {
+		return nil
 	}
 	var l Log
-	l.Load(lines)
-	return l.Events(q), err
+	l.Load(text)
+	return &l
 }
