@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/doctor"
+	"github.com/haobox/haobox/applets/haobox/monitor/why"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/platform/systemd"
 )
@@ -47,9 +48,9 @@ func jsonSource[T any](name string, query api.Query[T]) Source {
 	}}
 }
 
-// Sources lists what to collect. subjects are the names of the nodes and services, each of which gets a file with its
-// history. The caller adds the logs and configuration files whose names vary.
-func Sources(subjects []string) []Source {
+// Sources lists what to collect on every node. The caller adds the histories, logs and configuration files, whose
+// names vary.
+func Sources() []Source {
 	ours := func(name string, command ...string) Source { return Source{Name: name, Command: command, Ours: true} }
 	program := func(name string, command ...string) Source { return Source{Name: name, Command: command} }
 	file := func(name, path string) Source { return Source{Name: name, Path: path} }
@@ -100,10 +101,23 @@ func Sources(subjects []string) []Source {
 		}
 		out = append(out, own)
 	}
-	for _, s := range subjects {
-		out = append(out, ours("history/"+strings.Map(fileRune, s)+".txt", "haobox", "why", "--no-output", s))
-	}
 	return out
+}
+
+// historySource returns the source that has the text of "haobox why --no-output" about a node or service. It asks
+// within ctx, which is that of the asker.
+func historySource(ctx context.Context, asker why.Asker, subject string, zone *time.Location) Source {
+	ask := func(context.Context, api.Client) ([]byte, error) {
+		answer, err := asker.Explain(ctx, subject)
+		if err != nil {
+			return fmt.Appendf(nil, "haobox why: %v\n", err), nil
+		}
+		if holder, ok := answer.(api.OutputHolder); ok {
+			holder.Withhold(api.Stranger)
+		}
+		return []byte(answer.Text(zone)), nil
+	}
+	return Source{Name: "history/" + strings.Map(fileRune, subject) + ".txt", Ask: ask}
 }
 
 // fileRune keeps the name of a service from being a path.

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/haobox/haobox/applets/haobox/monitor/why"
 )
 
 // TestAddFile: names and texts of any length arrive whole.
@@ -46,7 +48,11 @@ func TestAddFile(t *testing.T) {
 func TestSources(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
-	for _, s := range Sources([]string{"service:web", "service:../../x"}) {
+	all := Sources()
+	for _, subject := range []string{"service:web", "service:../../x"} {
+		all = append(all, historySource(t.Context(), why.Asker{}, subject, time.UTC))
+	}
+	for _, s := range all {
 		if seen[s.Name] || strings.Contains(s.Name, "..") && strings.Count(s.Name, "/") != 1 ||
 			(s.Path != "") == (s.Command != nil) && s.Ask == nil {
 			t.Errorf("%+v", s)

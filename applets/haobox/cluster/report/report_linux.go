@@ -22,7 +22,10 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/haobox/haobox/applets/haobox/monitor/logs"
+	"github.com/haobox/haobox/applets/haobox/monitor/why"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/api"
@@ -36,6 +39,7 @@ import (
 const (
 	sourceLimit = 20 * time.Second // each file, program and daemon, unless Source.Limit is longer
 	scriptLimit = 10 * time.Second // each script that prints a password, as in fence_zvmip(8)
+	whyLimit    = time.Minute      // the daemons, for all histories together; after that, their files answer
 	packLimit   = 5 * time.Minute  // the whole
 	maxParallel = 4                // sources at a time: the machine has other things to do
 	maxGathered = 8 << 20          // bytes of each source: the last ones
@@ -51,6 +55,7 @@ const (
 type knownConf struct {
 	redactor *config.Redactor
 	files    map[string]string // configurations without secrets, or what is wrong with them
+	own      *config.Config    // the node's cluster.conf, or nil
 	subjects []string          // of "haobox why": services and nodes
 	others   []string          // nodes
 	warning  string            // a line for the sender, or ""
@@ -283,6 +288,7 @@ func (c collector) listFolder(dir string) (out []string, err error) {
 // addSubjects notes the nodes and services whose history the report includes, and the names of the other nodes.
 func (c collector) addSubjects(ctx context.Context, k *knownConf, doc *xmldoc.Document) {
 	conf := config.Decode(doc)
+	k.own = conf
 	for _, n := range conf.Nodes {
 		k.subjects = append(k.subjects, "node:"+n.Name)
 	}
@@ -325,25 +331,21 @@ func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, n
 			return err
 		}
 	}
-	sources := Sources(k.subjects)
-	files, _ := c.env.FS.ReadDir(clusterLogs) // Without this folder, the report still has the journal.
-	for _, e := range files {
-		if e.Type().IsRegular() {
-			sources = append(sources,
-				Source{Name: "log/" + logs.UnpackedName(e.Name()), Path: path.Join(clusterLogs, e.Name())})
-		}
+	asking, cancel := context.WithTimeout(ctx, whyLimit)
+	defer cancel()
+	asker := why.NewAskerOfAll(asking, c.env, func() *config.Config { return k.own })
+	sources := Sources()
+	for _, subject := range k.subjects {
+		sources = append(sources, historySource(asking, asker, subject, now.Location()))
 	}
-	var gathering sync.WaitGroup
-	defer gathering.Wait()
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel() // This runs before Wait, so an early return does not wait for the remaining sources.
-	results := c.startGathering(ctx, &gathering, sources, k.redactor)
-	for i, s := range sources {
-		g := <-results[i]
-		if err := add(s.Name, g.text, g.err); err != nil {
-			return err
-		}
+	if err := c.gatherAll(ctx, sources, maxParallel, k.redactor, add); err != nil {
+		return err
 	}
+	// Each log can take several times maxGathered of memory, and none waits for anything but the disk.
+	if err := c.gatherAll(ctx, c.logFiles(), 1, k.redactor, add); err != nil {
+		return err
+	}
+	slices.SortFunc(index, func(a, b Entry) int { return cmp.Compare(a.Name, b.Name) })
 	readme := k.redactor.Text(Index(host, now, index, k.others)) + k.warning
 	if err := addFile(archive, folder+"/README", readme, now); err != nil {
 		return err
@@ -351,28 +353,41 @@ func (c collector) pack(ctx context.Context, w io.Writer, folder, host string, n
 	return archive.Close()
 }
 
-// startGathering gathers the sources in goroutines of the group gathering, maxParallel at a time. It returns a channel
-// for each source, which gets exactly one result, without secrets in its text.
-func (c collector) startGathering(
-	ctx context.Context, gathering *sync.WaitGroup, sources []Source, redactor *config.Redactor,
-) []chan gathered {
-	results := make([]chan gathered, len(sources))
-	slots := make(chan struct{}, maxParallel)
-	for i, s := range sources {
-		results[i] = make(chan gathered, 1) // The buffer lets the goroutine end even if nobody receives.
-		gathering.Go(func() {
-			select {
-			case slots <- struct{}{}:
-			case <-ctx.Done():
-				results[i] <- gathered{err: ctx.Err()}
-				return
+// logFiles lists the log files of the cluster.
+func (c collector) logFiles() (sources []Source) {
+	files, _ := c.env.FS.ReadDir(clusterLogs) // Without this folder, the report still has the journal.
+	for _, e := range files {
+		if e.Type().IsRegular() {
+			sources = append(sources,
+				Source{Name: "log/" + logs.UnpackedName(e.Name()), Path: path.Join(clusterLogs, e.Name())})
+		}
+	}
+	return sources
+}
+
+// gatherAll gathers the sources, some at a time, and passes their texts to add without secrets, one after the other.
+// Each is passed on as soon as it is ready, so that none stays in memory behind a slow one. The first error of add
+// ends it.
+func (c collector) gatherAll(
+	ctx context.Context, sources []Source, atOnce int, redactor *config.Redactor,
+	add func(name, text string, fault error) error,
+) error {
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(atOnce)
+	var adding sync.Mutex
+	for _, s := range sources {
+		group.Go(func() error {
+			if err := ctx.Err(); err != nil {
+				return err
 			}
-			defer func() { <-slots }()
-			text, err := c.gatherSource(ctx, s)
-			results[i] <- gathered{redactor.Text(text), err}
+			text, fault := c.gatherSource(ctx, s)
+			text = redactor.Text(text)
+			adding.Lock()
+			defer adding.Unlock()
+			return add(s.Name, text, fault)
 		})
 	}
-	return results
+	return group.Wait()
 }
 
 // gatherSource gets one source, or as much of it as there is within its limit.

@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/conf/config"
@@ -57,12 +58,51 @@ func (e Explanation) Answer() Answer {
 // Withhold implements api.OutputHolder. api.Why.Withhold accepts a nil Service.
 func (e Explanation) Withhold(may api.Reader) { e.Service.Withhold(may) }
 
-// Asker asks on one node.
+// Asker asks on one node, at one moment: it fetches only once what several answers share. It is safe for concurrent
+// use.
 type Asker struct {
-	// Env is the node. If a name is ambiguous, a hint goes to Env.Stderr.
-	Env platform.Env
-	// Conf returns the node's cluster.conf, or nil. It is called several times.
-	Conf func() *config.Config
+	// env is the node. If a name is ambiguous, a hint goes to env.Stderr.
+	env platform.Env
+	// conf returns the node's cluster.conf, or nil.
+	conf func() *config.Config
+	// fenced and rgmanager return the histories of these daemons.
+	fenced, rgmanager func() history.Source
+	// status returns that of rgmanager.
+	status func() (*api.Status, error)
+	// requests returns what administrators have asked for, at least up to a time.
+	requests func(until time.Time) history.Linked
+}
+
+// NewAsker returns an Asker for a few questions within ctx. load returns the node's cluster.conf, or nil.
+func NewAsker(ctx context.Context, env platform.Env, load func() *config.Config) Asker {
+	a := Asker{env: env, conf: sync.OnceValue(load)}
+	client := api.NewClient(env.FS).WithLimit(historyLimit)
+	source := func(d api.Daemon) func() history.Source {
+		return sync.OnceValue(func() history.Source {
+			return history.Source{Daemon: d, Client: client, Files: env.FS, Conf: a.conf()}.ReadingOnce()
+		})
+	}
+	a.fenced, a.rgmanager = source(api.Fenced), source(api.RGManager)
+	a.status = sync.OnceValues(func() (*api.Status, error) { return api.GetStatus.Call(ctx, client) })
+	a.requests = func(until time.Time) history.Linked {
+		return a.link(ctx, api.EventQuery{Until: until, Last: linkedEvents})
+	}
+	return a
+}
+
+// NewAskerOfAll is NewAsker for questions about all services. It gets the whole history of fenced once, and not a
+// part of it for each.
+func NewAskerOfAll(ctx context.Context, env platform.Env, load func() *config.Config) Asker {
+	a := NewAsker(ctx, env, load)
+	all := sync.OnceValue(func() history.Linked { return a.link(ctx, api.EventQuery{}) })
+	a.requests = func(time.Time) history.Linked { return all() }
+	return a
+}
+
+// link finds the requests among some events of fenced.
+func (a Asker) link(ctx context.Context, q api.EventQuery) history.Linked {
+	events, _ := a.fenced().Events(ctx, q) // An answer is useful without them.
+	return history.Link(events)
 }
 
 // Explain answers for a service or a node. "node:NAME" always means the node. A plain name means the service if
@@ -76,11 +116,11 @@ func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
 		}
 		return story, err
 	}
-	if conf := a.Conf(); !strings.HasPrefix(name, "service:") && configuredNode(conf, name) != "" {
+	if conf := a.conf(); !strings.HasPrefix(name, "service:") && configuredNode(conf, name) != "" {
 		if !configuredService(conf, name) {
 			return a.node(ctx, name)
 		}
-		fmt.Fprintf(a.Env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%s\" shows its history\n",
+		fmt.Fprintf(a.env.Stderr, "haobox why: '%s' is also a node; \"haobox why node:%s\" shows its history\n",
 			name, shell.Word(name))
 	}
 	return a.service(ctx, name)
@@ -89,12 +129,12 @@ func (a Asker) Explain(ctx context.Context, subject string) (Answer, error) {
 // service asks rgmanager. If that does not know the service now, the history may. If there is no such service, the
 // name may be that of a node that has left the configuration.
 func (a Asker) service(ctx context.Context, name string) (Answer, error) {
-	why, askErr := api.GetWhy.Call(ctx, api.NewClient(a.Env.FS), name)
+	why, askErr := api.GetWhy.Call(ctx, api.NewClient(a.env.FS), name)
 	if askErr == nil {
-		a.addRequests(ctx, &why)
+		a.addRequests(&why)
 		return &why, nil
 	}
-	past := a.history(api.RGManager)
+	past := a.rgmanager()
 	decisions := func(service string) []api.Decision {
 		// askErr says already that rgmanager does not answer.
 		events, _ := past.Events(ctx, api.EventQuery{Kind: api.EventDecided, Service: service})
@@ -106,11 +146,11 @@ func (a Asker) service(ctx context.Context, name string) (Answer, error) {
 		// As for the decisions, the file stands in for rgmanager, and why.Error has the error.
 		outputs, _ := past.Events(ctx, api.EventQuery{Kind: api.EventOutput, Service: why.Service.Name})
 		why.Outputs = api.LastOutputs(outputs)
-		a.addRequests(ctx, &why)
+		a.addRequests(&why)
 		return &why, nil
 	}
 	// If rgmanager has answered, it says whether the service exists. Otherwise cluster.conf does.
-	conf := a.Conf()
+	conf := a.conf()
 	unknown := conf != nil && !configuredService(conf, name)
 	refusal, refused := errors.AsType[*unixhttp.Error](askErr)
 	if refused {
@@ -127,18 +167,15 @@ func (a Asker) service(ctx context.Context, name string) (Answer, error) {
 }
 
 // addRequests adds who has brought about the causes of the last decisions.
-func (a Asker) addRequests(ctx context.Context, why *api.Why) {
-	if len(why.Decisions) == 0 {
-		return
+func (a Asker) addRequests(why *api.Why) {
+	if len(why.Decisions) > 0 {
+		why.Complete(a.requests(why.Decisions[len(why.Decisions)-1].Time.Add(time.Minute)).Origin)
 	}
-	q := api.EventQuery{Until: why.Decisions[len(why.Decisions)-1].Time.Add(time.Minute), Last: linkedEvents}
-	events, _ := a.history(api.Fenced).Events(ctx, q) // The answer is useful without them.
-	why.Complete(history.Link(events).Origin)
 }
 
 // node returns the story of a node. A node that has left the configuration has to be in the history.
 func (a Asker) node(ctx context.Context, name string) (Answer, error) {
-	conf, fenced := a.Conf(), a.history(api.Fenced)
+	conf, fenced := a.conf(), a.fenced()
 	story := history.Story{Node: configuredNode(conf, name), State: api.NodeUnknown}
 	configured := story.Node != ""
 	if !configured {
@@ -162,12 +199,12 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 			story.State = n.State
 		}
 	}
-	moves, err := a.history(api.RGManager).Events(ctx, api.EventQuery{Kind: api.EventMoved, Node: story.Node})
+	moves, err := a.rgmanager().Events(ctx, api.EventQuery{Kind: api.EventMoved, Node: story.Node})
 	fencedAnswered := nodes != nil // Otherwise the story already has a note that it may be incomplete.
 	if err != nil && fencedAnswered {
 		story.Notes = append(story.Notes, fmt.Sprintf("Service moves may be missing: %v", err))
 	}
-	if st, err := api.GetStatus.Call(ctx, fenced.Client); err == nil && st.Node(story.Node) != nil {
+	if st, err := a.status(); err == nil && st.Node(story.Node) != nil {
 		story.Standby = st.Node(story.Node).Standby
 	}
 	story.Lines = history.Narrate(story.Node, append(events, moves...))
@@ -199,12 +236,6 @@ func eventsAround(ctx context.Context, fenced history.Source, node string) ([]ap
 		}
 	}
 	return events, err
-}
-
-// history returns the history of fenced or rgmanager.
-func (a Asker) history(d api.Daemon) history.Source {
-	client := api.NewClient(a.Env.FS).WithLimit(historyLimit)
-	return history.Source{Daemon: d, Client: client, Files: a.Env.FS, Conf: a.Conf()}
 }
 
 // configuredNode returns the name that a node has in conf, or "". Case and domain may be

@@ -5,7 +5,6 @@ package clusterops
 import (
 	"context"
 	"strings"
-	"sync"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/applets/haobox/monitor/why"
@@ -71,8 +70,8 @@ func (h Handlers) GetWhy(ctx context.Context, in WhyQuery) (e why.Explanation, e
 	}
 	env := h.Node.Env
 	var hint strings.Builder
-	asker := why.Asker{Env: env, Conf: sync.OnceValue(func() *config.Config { return status.Conf(env) })}
-	asker.Env.Stderr = &hint // Explain says there if the name is that of both a service and a node.
+	env.Stderr = &hint // Explain says there if the name is that of both a service and a node.
+	asker := why.NewAsker(ctx, env, func() *config.Config { return status.Conf(env) })
 	answer, err := asker.Explain(ctx, in.Subject)
 	// The answer has one of these two types, and the other field stays nil.
 	e.Service, _ = answer.(*api.Why)
