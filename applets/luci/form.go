@@ -315,7 +315,7 @@ func (f *field) fault() string {
 	switch {
 	case f.Kind == number && numberErr != nil:
 		return "Enter a whole number."
-	case f.Kind == number && n < 0:
+	case f.Kind == number && n < 0 && !config.MayBeNegative(f.Attr):
 		return "Enter a number that is not negative."
 	case f.Options != nil && labelOf(f.Options, f.Value) == "":
 		return "Choose one from the list."

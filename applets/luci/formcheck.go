@@ -35,8 +35,7 @@ func (f *form) markUnwritten() (first error) {
 func (f *form) markIssues(issues []config.Issue) (first error) {
 	var elsewhere error
 	for _, issue := range issues {
-		illegalValue := issue.HasFound && issue.Allowed != "" // The daemons may tolerate it, but nobody means it.
-		if issue.Level != finding.Bad && !illegalValue || issue.WrongMachine {
+		if issue.Level != finding.Bad && !issue.IsIllegalValue() || issue.WrongMachine {
 			continue
 		}
 		for _, x := range f.fields() {

@@ -69,6 +69,8 @@ func TestErrorsAtTheirFields(t *testing.T) {
 		}
 	}
 	b.open("/cluster/c/review").sees("no pending changes")
+	b.open("/cluster/c/configure/fence").fill("Post Join Delay (seconds)", "-1").click("Review and Apply").
+		sees(`post_join_delay="-1"`)
 }
 
 func TestRemovedRowsStay(t *testing.T) {

@@ -38,6 +38,7 @@ const (
 type attrDef struct {
 	name     string
 	typ      valueType
+	means    meaning
 	required bool
 	values   []string // for oneOf
 	max      int      // for shortText and ranged
@@ -112,7 +113,7 @@ func (g *grammar) add(key string, d *elemDef) {
 // These define optional attributes of one type: any text, integers, natural numbers, and flags that are 0 or 1.
 
 func text(names ...string) []attrDef  { return attrsLike(attrDef{typ: anyText}, names) }
-func ints(names ...string) []attrDef  { return attrsLike(attrDef{typ: integer}, names) }
+func ints(names ...string) []attrDef  { return attrsLike(attrDef{typ: integer, means: amount}, names) }
 func nats(names ...string) []attrDef  { return attrsLike(attrDef{typ: natural}, names) }
 func flags(names ...string) []attrDef { return attrsLike(choice("", "0", "1"), names) }
 
@@ -355,9 +356,10 @@ func (g *grammar) addResourceTypes() {
 		var defaultable []attrDef // A parameter that identifies a resource cannot have a default.
 		for _, p := range r.Params {
 			needsValue := p.Required && !p.HasDefault
-			params = append(params, attrDef{name: p.Name, required: p.Primary || needsValue})
+			means := meaningOf(r, p)
+			params = append(params, attrDef{name: p.Name, means: means, required: p.Primary || needsValue})
 			if !p.Primary && !p.Unique {
-				defaultable = append(defaultable, attrDef{name: p.Name})
+				defaultable = append(defaultable, attrDef{name: p.Name, means: means})
 			}
 		}
 		g.add("resource:"+r.Type,
@@ -380,8 +382,11 @@ func (g *grammar) addResourceTypes() {
 // occurrence returns the attributes that all types of resources have. They control recovery and timeouts at one place
 // in the tree of a service (rgmanager(8)).
 func occurrence() []attrDef {
-	return text("__independent_subtree", "__enforce_timeouts", "__max_failures", "__failure_expire_time",
-		"__max_restarts", "__restart_expire_time", "__recovery")
+	return []attrDef{
+		{name: "__independent_subtree"}, {name: "__enforce_timeouts"},
+		{name: "__max_failures", means: amount}, {name: "__failure_expire_time"},
+		{name: "__max_restarts", means: amount}, {name: "__restart_expire_time"}, {name: "__recovery"},
+	}
 }
 
 // topLevel returns the keys of the resources that may be children of <rm>.

@@ -52,6 +52,10 @@ func (i Issue) Element() *xmldoc.Element { return i.elem }
 // Attr returns the attribute of that element that has it, or "".
 func (i Issue) Attr() string { return i.attr }
 
+// IsIllegalValue reports whether the issue is about a value that is none of the allowed ones. The daemons may tolerate
+// it, but nobody means it, so no edit may add one.
+func (i Issue) IsIllegalValue() bool { return i.HasFound && i.Allowed != "" }
+
 // Gist returns what the issue says, without its position and line numbers. It stays the same when an edit elsewhere
 // moves the issue.
 func (i Issue) Gist() string { return cmp.Or(i.gist, i.libxml, i.Text) + "\x00" + i.Found }
@@ -291,10 +295,10 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 		def := d.attr(a.Name)
 		refers := isRef && a.Name == "ref"
 		switch {
+		case def != nil && !def.accepts(a.Value):
+			v.addSchema(e, a.Name, invalidValue(e, a.Name), def.allowed(), a.Value)
 		case def != nil:
-			if !def.accepts(a.Value) {
-				v.addSchema(e, a.Name, invalidValue(e, a.Name), def.allowed(), a.Value)
-			}
+			v.meaningless(e, def, a.Value)
 		case !d.open && !refers:
 			v.addSchema(e, a.Name, unknownOption(e, a.Name), attrNames(d), a.Value)
 			v.markIgnored()

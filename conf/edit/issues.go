@@ -12,9 +12,9 @@ import (
 type Issues struct {
 	// All has all of them, in the order of the file.
 	All []config.Issue
-	// Fault is the first issue for which the edit must be refused, or nil. That is a breach of the grammar, one
-	// machine for two nodes, or a contradiction in an element below <rm> that the edit has changed. Other
-	// contradictions are allowed, because some changes take several edits, such as that from two nodes to three.
+	// Fault is the first issue for which the edit must be refused, or nil. That is a breach of the grammar, an
+	// illegal value, one machine for two nodes, or a contradiction in an element below <rm> that the edit has changed.
+	// Other contradictions are allowed, because some changes take several edits, such as that from two nodes to three.
 	Fault *config.Issue
 	// Open is the first of the other contradictions, which a later edit has to repair, or nil.
 	Open *config.Issue
@@ -34,12 +34,15 @@ func NewIssues(old, changed *xmldoc.Document, opt config.Options) (issues Issues
 	_, issues.All = dropCommon(before, after, config.Issue.Gist)
 	for _, i := range issues.All {
 		inEditedService := i.Section() == "rm" && !unchanged[startTag(i.Element())]
-		switch {
-		case i.Level == finding.Warning:
+		if i.Level == finding.Warning {
 			issues.Warnings = append(issues.Warnings, i)
-		case i.Schema || i.WrongMachine || inEditedService: // Schema marks a breach of the grammar.
+		}
+		isError := i.Level != finding.Warning
+		switch {
+		case i.IsIllegalValue(), isError && (i.Schema || i.WrongMachine || inEditedService):
+			i.Level = finding.Bad
 			issues.Fault = first(issues.Fault, i)
-		default:
+		case isError:
 			issues.Open = first(issues.Open, i)
 		}
 	}
