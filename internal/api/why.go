@@ -160,8 +160,9 @@ func (w *Why) Text(zone *time.Location) string {
 	if e := w.lastError(); e.Text != "" {
 		fmt.Fprintf(&b, "%v (%s)\n", e, e.Time.In(zone).Format(time.DateTime))
 	}
-	b.WriteString(w.Summary() + "\n")
-	if w.Trigger != "" {
+	summary := w.Summary()
+	b.WriteString(summary + "\n")
+	if !strings.Contains(summary, w.Trigger) { // Otherwise it is empty, or has just been said.
 		fmt.Fprintf(&b, "Before that, %s.\n", w.Trigger)
 	}
 	if by := w.frozenBy(); by != "" {

@@ -223,6 +223,35 @@ func TestWhy_Complete(t *testing.T) {
 	}
 }
 
+func TestWhy_SaysNothingTwice(t *testing.T) {
+	t.Parallel()
+	standby := movedTo("n1", "n2", "node n1 was put on standby")
+	standby.Decisions[1].Origin = api.Origin{Cause: api.CauseStandby, Node: "n1"}
+	standby.Complete(func(o api.Origin, _ time.Time) api.Origin {
+		if o.Cause != api.CauseStandby {
+			return o
+		}
+		return o.Following(request(api.ActionStandby, "ann"))
+	})
+	const operation = "the stop of the cluster (started by ann)"
+	stop := request(api.ActionUserStop, operation)
+	stop.Operation = "7"
+	stopped := api.Why{
+		Service: api.Service{Name: "service:web", State: api.ServiceStopped},
+		Decisions: []api.Decision{{Time: time.Unix(60, 0), Service: "service:web", From: "stopping", To: "stopped",
+			Cause: api.RequestText(stop.Action, stop.By), Origin: stop, Why: "it has stopped"}},
+	}
+	for _, tc := range []struct{ text, summary, heading string }{
+		{standby.Text(time.UTC), "web is running on n2 because ann put n1 on standby.\n", "ann put n1 on standby"},
+		{stopped.Text(time.UTC), "web is stopped because of " + operation + ".\n", operation},
+	} {
+		hasBoth := strings.HasPrefix(tc.text, tc.summary) && strings.Contains(tc.text, "  "+tc.heading+"\n")
+		if !hasBoth || strings.Contains(tc.text, "Before that") {
+			t.Errorf("want %q and the heading %q in:\n%s", tc.summary, tc.heading, tc.text)
+		}
+	}
+}
+
 // TestRequester_On checks that a client can neither forge a line of the history nor fill it.
 func TestRequester_On(t *testing.T) {
 	t.Parallel()

@@ -23,6 +23,10 @@ func (d Decision) Heading() string { return d.Origin.Describe(cmp.Or(d.Cause, d.
 // "haobox service", such as "move".
 func (o Origin) Describe(text string) string {
 	switch {
+	case o.stopsForOperation():
+		return o.By
+	case o.isStandbyRequest():
+		return o.Asked(o.Node)
 	case o.Cause == CauseRequest:
 		return RequestText(Action(o.Action.Verb()), o.By)
 	case o.Cause == CauseFailback:
@@ -31,6 +35,18 @@ func (o Origin) Describe(text string) string {
 		return text + "; " + o.Asked(o.Node)
 	}
 	return text
+}
+
+// stopsForOperation reports whether a long operation has asked for a stop. By then has its title, which says it all:
+// "the stop of the cluster (started by root on n1)".
+func (o Origin) stopsForOperation() bool {
+	return o.Cause == CauseRequest && o.Operation != "" && o.Action == ActionUserStop
+}
+
+// isStandbyRequest reports whether the request behind the cause says the same as that cause, and who has asked too.
+func (o Origin) isStandbyRequest() bool {
+	return o.Cause == CauseStandby && o.Action == ActionStandby ||
+		o.Cause == CauseStandbyEnded && o.Action == ActionEndStandby
 }
 
 // indirect reports whether a person has brought the cause about, by a request that was not about the service.
@@ -142,6 +158,10 @@ func (d Decision) reason(from string) string {
 	switch {
 	case d.To == ServiceFailed.String(), d.hasOwnReason():
 		return withSubject(d.Why)
+	case o.stopsForOperation():
+		return "of " + o.By
+	case o.isStandbyRequest():
+		return o.Asked(o.Node)
 	case o.Cause == CauseRequest:
 		return d.requestClause(from)
 	case o.Service == d.Service:

@@ -54,5 +54,5 @@ func TestWhy_NamesTheStandby(t *testing.T) {
 	t.Parallel()
 	c := startThree(t)
 	c.n1.run(0, "", "node standby n2")
-	c.n1.Await("because node n2 was put on standby.", "haobox", "why", "web")
+	c.n1.Await(" put n2 on standby.", "haobox", "why", "web")
 }
