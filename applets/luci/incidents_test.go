@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/nodeview"
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
@@ -92,5 +93,30 @@ func TestWithButtons(t *testing.T) {
 		[]button{{Label: "Start", command: "service start a"}, {Label: "Why", command: "why a"}, {Label: "Logs"}})
 	if want := `Click "Start"; see "Why", or "haobox why ab".`; got != want {
 		t.Errorf("got %s", got)
+	}
+}
+
+// The time of an incident stands beside "web is down", so it is shown only if it is that of the outage.
+func TestIncident_Since(t *testing.T) {
+	t.Parallel()
+	s := &snapshot{conf: config.Decode(must(config.Parse("", []byte(sample("c", "a", "b"))))), contact: &peer{},
+		status: &status.Status{Page: statuspage.Page{Quorate: true}}}
+	began := time.Unix(1_700_000_000, 0)
+	for _, tc := range []struct {
+		name string
+		kind finding.Kind
+		down []string
+		want string
+	}{
+		{"it has failed", statuspage.KindServiceFailed, []string{"web"}, clockTime(began)},
+		{"it is frozen, and serves", statuspage.KindServiceFrozen, nil, clockTime(began)},
+		{"it is frozen, and has gone down since", statuspage.KindServiceFrozen, []string{"web"}, ""},
+		{"another one is down too", statuspage.KindServiceFailed, []string{"web", "shop"}, ""},
+	} {
+		x := s.describeIncident(statuspage.Incident{
+			Cause: finding.Finding{Kind: tc.kind, Object: "web", Since: began}, Down: tc.down})
+		if x.Since != tc.want {
+			t.Errorf("%s: since %q, want %q", tc.name, x.Since, tc.want)
+		}
 	}
 }

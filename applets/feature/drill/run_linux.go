@@ -417,10 +417,18 @@ func (d *drill) fence(ctx context.Context, c *Client) (string, error) {
 		return "", err
 	}
 	owner, err := d.awaitWell(ctx, c, nil)
-	if _, now, _ := d.serviceStatus(ctx); owner == d.Victim && now != nil && now.LastOwnerName != owner {
-		owner = now.LastOwnerName + ", from where it has returned to " + owner // The victim has rejoined meanwhile.
+	_, now, _ := d.serviceStatus(ctx) // Without it, the result names only the owner.
+	return fmt.Sprintf("%s was fenced, and %s came back on %s", d.Victim, d.Service,
+		takeoverNode(d.Victim, owner, now)), err
+}
+
+// takeoverNode names the node that has taken a service over from the victim. That is not its owner if the victim has
+// rejoined meanwhile, and has got the service back. now may be nil.
+func takeoverNode(victim, owner string, now *api.Service) string {
+	if owner != victim || now == nil || now.LastOwnerName == "" || now.LastOwnerName == victim {
+		return owner
 	}
-	return fmt.Sprintf("%s was fenced, and %s came back on %s", d.Victim, d.Service, owner), err
+	return now.LastOwnerName + ", from where it has returned to " + victim
 }
 
 // awaitReturn waits until the victims are working members, and the cluster is as healthy as it was.

@@ -211,6 +211,27 @@ func TestEvents_LeaveAndMaintenance(t *testing.T) {
 	}
 }
 
+func TestEvents_TimeOfTheEndOfMaintenance(t *testing.T) {
+	t.Parallel()
+	until := time.Unix(1_700_000_000, 0)
+	for name, tc := range map[string]struct {
+		offset        int64
+		noticed, want time.Duration
+	}{
+		"its time has run out unnoticed": {0, time.Minute, 0},
+		"with a clock that was set":      {3600, time.Minute, 0},
+		"somebody has ended it early":    {0, -time.Minute, -time.Minute},
+	} {
+		f := newTestFinder(t, 1)
+		f.now = func() time.Time { return until.Add(tc.noticed) }
+		f.publishMaintenance(api.FenceDomain{MaintenanceUntil: until, ClockOffset: tc.offset})
+		got := f.found(func() { f.publishMaintenance(api.FenceDomain{ClockOffset: tc.offset}) })
+		if len(got) != 1 || got[0].Kind != api.EventMaintenanceOff || !got[0].Time.Equal(until.Add(tc.want)) {
+			t.Errorf("%s: got %+v, want its end at %v", name, got, until.Add(tc.want))
+		}
+	}
+}
+
 // TestEvents_DropAndReturn: a node that was cut off in maintenance mode takes over a domain that it is not in,
 // and joins again. The others have reported its loss, so the administrator must hear of its return.
 func TestEvents_DropAndReturn(t *testing.T) {

@@ -70,6 +70,8 @@ func observation(word string) []Observation {
 		"own-again":   {Condition: api.SeenUp, Nodes: []cluster.NodeID{1}, Check: 2, WorksHere: true},
 		"peer":        {Condition: api.SeenUp, Nodes: []cluster.NodeID{1}, Check: 1, Peer: true},
 		"frozen":      {Condition: api.SeenUnchecked, Nodes: []cluster.NodeID{1}},
+		"maintenance": {Condition: api.SeenUnchecked, Origin: api.Origin{Cause: api.CauseMaintenance}},
+		"unproven":    {Condition: api.SeenUnchecked, Origin: api.Origin{Cause: api.CauseUnproven}},
 		"stopping":    {Condition: api.SeenDown, Stopping: true, Origin: api.Origin{Cause: api.CauseRequest}},
 		"unreachable": {Condition: api.SeenDown, Origin: api.Origin{Cause: api.CauseUnreachable}},
 		"crashed":     {Condition: api.SeenDown, Origin: api.Origin{Cause: api.CauseCheckFailed}},
@@ -168,6 +170,27 @@ func TestStories(t *testing.T) {
 		}
 		if got != tc.want {
 			t.Errorf("%s: got %q, want %q", tc.name, got, tc.want)
+		}
+	}
+}
+
+// An outage keeps its first cause, but a time without checks is split where its cause changes.
+func TestUncheckedTimeHasEachCause(t *testing.T) {
+	t.Parallel()
+	for story, want := range map[string][]string{
+		"up 10, unproven 5, maintenance 60, up 5":    {"unproven 10-15", "maintenance 15-75"},
+		"up 10, maintenance 5, maintenance 60, up 5": {"maintenance 10-75"},
+		"up 10, maintenance 60, rechecking 2, up 5":  {"maintenance 10-72"},
+	} {
+		var got []string
+		for _, p := range combine(story).Periods {
+			if p.To.After(epoch) {
+				from, to := p.From.Sub(epoch).Seconds(), p.To.Sub(epoch).Seconds()
+				got = append(got, fmt.Sprintf("%s %v-%v", p.Cause, from, to))
+			}
+		}
+		if diff := cmp.Diff(want, got); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", story, diff)
 		}
 	}
 }

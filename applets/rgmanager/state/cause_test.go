@@ -56,3 +56,16 @@ func TestCauses_EndWithTheirMessage(t *testing.T) {
 		t.Errorf("the next message has the cause %+v", w.st.cause)
 	}
 }
+
+// While a member has gone and no view says which, the scheduler refuses every node. That is no verdict on them.
+func TestDecision_WhileTheViewIsPending(t *testing.T) {
+	verdicts := func(w *world) any {
+		d := w.st.history[len(w.st.history)-1]
+		return fmt.Sprint(d.Why, ", candidates: ", len(d.Candidates))
+	}
+	checkAnswers(t, verdicts, []rule{
+		{"a member has gone", func(w *world) { w.ask("relocate", 2); w.view.Members = members(1, 2); w.done(true) },
+			"no node could start it until the cluster knows which member has gone, candidates: 0"},
+		{"all are there", func(w *world) { w.ask("relocate", 2); w.done(true) }, "next node, candidates: 3"},
+	})
+}
