@@ -233,23 +233,33 @@ func (l *Log) FailuresBegan(service string, f api.Failures, hold time.Duration) 
 	return time.Time{}
 }
 
-// where returns the last events that are wanted, oldest first. last says how many, and 0 means all.
+// where returns the last events that are wanted, oldest first. last says how many, and 0 means all. It
+// merges the subjects from their ends, so that older events cost nothing.
 func (l *Log) where(last int, wanted func(*entry) bool) []api.Event {
-	var found []*api.Event // An event is too large to be sorted by value.
-	for _, list := range l.subjects {
-		for i := range list {
-			if wanted(&list[i]) {
-				found = append(found, &list[i].Event)
-			}
+	end := func(list []entry) *api.Event { return &list[len(list)-1].Event }
+	// queue has the rest of each list up to its last wanted event, sorted by that event.
+	var queue [][]entry
+	enqueue := func(list []entry) {
+		for len(list) > 0 && !wanted(&list[len(list)-1]) {
+			list = list[:len(list)-1]
+		}
+		if len(list) > 0 {
+			at, _ := slices.BinarySearchFunc(queue, list, func(a, b []entry) int { return order(end(a), end(b)) })
+			queue = slices.Insert(queue, at, list)
 		}
 	}
-	slices.SortFunc(found, order)
-	if last > 0 {
-		found = found[max(0, len(found)-last):]
+	for _, list := range l.subjects {
+		enqueue(list)
+	}
+	var found []*api.Event // An event is too large to be copied whenever this grows.
+	for len(queue) > 0 && (last <= 0 || len(found) < last) {
+		list := queue[len(queue)-1]
+		found, queue = append(found, end(list)), queue[:len(queue)-1]
+		enqueue(list[:len(list)-1])
 	}
 	events := make([]api.Event, len(found))
 	for i, e := range found {
-		events[i] = *e
+		events[len(found)-1-i] = *e
 	}
 	return events
 }
