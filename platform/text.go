@@ -1,7 +1,10 @@
 package platform
 
 import (
+	"bufio"
+	"io"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/transform"
@@ -14,6 +17,23 @@ func Text(file []byte) string {
 	text, _, _ := transform.String(unicode.BOMOverride(transform.Nop), string(file))
 	return text
 }
+
+// TextReader is Text for a stream. It waits for the first byte.
+func TextReader(r io.Reader) io.Reader {
+	in := bufio.NewReader(r)
+	first, err := in.Peek(1)
+	switch {
+	case err != nil: // A terminal reports its end only once.
+		return failingReader{err}
+	case first[0] < utf8.RuneSelf: // The decoder would wait for three bytes, and a typed "y" has two.
+		return in
+	}
+	return transform.NewReader(in, unicode.BOMOverride(transform.Nop))
+}
+
+type failingReader struct{ err error }
+
+func (f failingReader) Read([]byte) (int, error) { return 0, f.err }
 
 // FirstLine returns the first line of Text, without the blanks at its end. That is how a file holds a password.
 func FirstLine(file []byte) string {
