@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // secret is "haobox security secret".
@@ -97,7 +98,7 @@ func (sc securityCommands) readValue(c *cli.Context, id secrets.ID) (string, err
 		return sc.prompter.Secret(c.Context, sc.env, "value of "+id.Name)
 	}
 	text, err := platform.ReadAtMost(sc.env.Stdin, secrets.MaxFile)
-	return string(text), err
+	return string(pemfile.Text(text)), err
 }
 
 func (sc securityCommands) listSecrets(c *cli.Context) error {

@@ -23,7 +23,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // These are the reasons why a TLS connection fails. Their texts say what the user can do. ssl_ca and disable_ssl in
@@ -63,7 +63,7 @@ var (
 
 // ClientTLS says how a client checks a server.
 type ClientTLS struct {
-	// CAFile is a file of PEM certificates to trust in place of the system's.
+	// CAFile is a file of certificates to trust in place of the system's.
 	// Without it, SSL_CERT_FILE and SSL_CERT_DIR choose the system's.
 	CAFile string
 	// Pinned are further certificates to trust, if the server sends them. Their names and dates still count.
@@ -157,9 +157,9 @@ func (c ClientTLS) config(host string) (*tls.Config, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrCAFile, err)
 		}
-		roots = x509.NewCertPool()
-		if !roots.AppendCertsFromPEM([]byte(platform.Text(text))) {
-			return nil, fmt.Errorf("%w: %s has no certificate in PEM form", ErrCAFile, c.CAFile)
+		roots, err = pemfile.Pool(text)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %s: %w", ErrCAFile, c.CAFile, err)
 		}
 	}
 	config.VerifyConnection = func(state tls.ConnectionState) error { return c.verify(state, roots) }
@@ -274,6 +274,15 @@ type ServerTLS struct {
 	MaxVersion uint16
 }
 
+func (s ServerTLS) load() (tls.Certificate, error) {
+	cert, certErr := os.ReadFile(s.CertFile)
+	key, keyErr := os.ReadFile(s.KeyFile)
+	if err := cmp.Or(certErr, keyErr); err != nil {
+		return tls.Certificate{}, err
+	}
+	return pemfile.KeyPair(cert, key)
+}
+
 // Config returns the configuration for Listen at e, and the certificate in PEM
 // form, which a client gives as its CAFile.
 func (s ServerTLS) Config(e Endpoint) (config *tls.Config, certificate []byte, err error) {
@@ -282,7 +291,7 @@ func (s ServerTLS) Config(e Endpoint) (config *tls.Config, certificate []byte, e
 		config.MinVersion = min(config.MinVersion, s.MaxVersion)
 	}
 	if s.CertFile != "" || s.KeyFile != "" {
-		pair, err := tls.LoadX509KeyPair(s.CertFile, s.KeyFile)
+		pair, err := s.load()
 		if err != nil {
 			return nil, nil, fmt.Errorf("load certificate %s with key %s: %w", s.CertFile, s.KeyFile, err)
 		}

@@ -162,21 +162,16 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 			return nil, fmt.Errorf("create the cluster's SSH key: %w", err)
 		}
 	}
-	text, err := env.FS.ReadFile(file)
+	key, err := readKey(env.FS, file)
 	if err != nil {
-		return nil, fmt.Errorf("read the SSH key: %w", err)
-	}
-	key, err := ssh.ParsePrivateKey(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s is not a private key without a passphrase: give another as identity_file=FILE",
-			file)
+		return nil, fmt.Errorf("read the SSH key: %w; identity_file=FILE names another", err)
 	}
 	algorithms := []string{hostKey.Type()}
 	if hostKey.Type() == ssh.KeyAlgoRSA { // As an algorithm, that name would mean signatures with SHA-1.
 		algorithms = []string{ssh.KeyAlgoRSASHA512, ssh.KeyAlgoRSASHA256}
 	}
 	user := cmp.Or(h.user, "root")
-	err = h.handshake(ctx, &ssh.ClientConfig{User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(key)},
+	err = h.handshake(ctx, &ssh.ClientConfig{User: user, Auth: []ssh.AuthMethod{ssh.PublicKeys(key.signer)},
 		HostKeyCallback: ssh.FixedHostKey(hostKey), HostKeyAlgorithms: algorithms})
 	if isKeyRefused(err) {
 		name, port, _ := net.SplitHostPort(h.address) // parseURI has joined it.
@@ -188,7 +183,7 @@ func (h Host) acceptedKey(ctx context.Context, env platform.Env, file string, ho
 		return nil, fmt.Errorf("%s does not accept the key %s yet: run %q and then this command again%s",
 			name, file, strings.Join(words, " "), furtherAdvice)
 	}
-	return text, err
+	return key.text, err
 }
 
 // isKeyRefused reports whether a login has failed because the host accepts none of the keys. Package ssh has no

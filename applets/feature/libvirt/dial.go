@@ -6,7 +6,6 @@ package libvirt
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -83,11 +83,11 @@ func (h Host) tlsConfig(fs platform.FS) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	authorities := x509.NewCertPool()
-	if !authorities.AppendCertsFromPEM([]byte(platform.Text(caPEM))) {
-		return nil, errors.New("cacert.pem has no certificate")
+	authorities, err := pemfile.Pool(caPEM)
+	if err != nil {
+		return nil, fmt.Errorf("read cacert.pem: %w", err)
 	}
-	own, err := tls.X509KeyPair(certPEM, keyPEM)
+	own, err := pemfile.KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, fmt.Errorf("read clientcert.pem and clientkey.pem: %w", err)
 	}

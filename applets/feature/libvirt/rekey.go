@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // These files exist while a replacement is unfinished, so that a repeated command goes on with the same keys.
@@ -35,8 +36,9 @@ var errKeyRefused = errors.New("the host does not accept the key")
 
 // keyFile is a private key on this node.
 type keyFile struct {
-	name string
-	text []byte
+	name   string
+	text   []byte
+	signer ssh.Signer
 	// public is the type and the public key, as in authorized_keys.
 	public string
 }
@@ -46,12 +48,15 @@ func readKey(files platform.FS, name string) (k keyFile, err error) {
 	if err != nil {
 		return k, err
 	}
+	text = pemfile.Text(text)
 	signer, err := ssh.ParsePrivateKey(text)
 	if err != nil {
-		return k, fmt.Errorf("%s is not a private key without a passphrase", name)
+		return k, fmt.Errorf(`%s is not a private key without a passphrase; "ssh-keygen -p" removes one, `+
+			`and "puttygen -O private-openssh" converts a .ppk file`, name)
 	}
 	public := signer.PublicKey()
-	return keyFile{name, text, public.Type() + " " + base64.StdEncoding.EncodeToString(public.Marshal())}, nil
+	line := public.Type() + " " + base64.StdEncoding.EncodeToString(public.Marshal())
+	return keyFile{name, text, signer, line}, nil
 }
 
 // replaceKey has all hosts accept a new key, gives that to the nodes, and only then withdraws the old one. So fencing

@@ -118,16 +118,11 @@ func (h Host) sshConfig(fs platform.FS, remote net.Addr) (*ssh.ClientConfig, err
 // ownKeys returns the key that was named, or else those in folder that need no passphrase.
 func (h Host) ownKeys(fs platform.FS, folder string) (keys []ssh.Signer, err error) {
 	read := func(name string) error {
-		text, err := fs.ReadFile(name)
-		if err != nil {
-			return err
+		key, err := readKey(fs, name)
+		if err == nil {
+			keys = append(keys, key.signer)
 		}
-		key, err := ssh.ParsePrivateKey(text)
-		if err != nil {
-			return fmt.Errorf("%s is not a private key without a passphrase", name)
-		}
-		keys = append(keys, key)
-		return nil
+		return err
 	}
 	if h.keyFile != "" {
 		err = read(h.keyFile)

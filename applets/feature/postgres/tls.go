@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/agents/servers"
 	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/platform/pemfile"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -107,12 +108,8 @@ func (d dataDir) certificateLacksDigest() bool {
 	}
 	var text []byte
 	_ = d.asOwner(func() (err error) { text, err = agents.ReadLimited(d.call, d.abs(file), maxConf); return err })
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil { // The first one is the server's.
-			return cert.SignatureAlgorithm == x509.PureEd25519
-		}
-	}
-	return false
+	all, err := pemfile.Certificates(text)
+	return err == nil && all[0].SignatureAlgorithm == x509.PureEd25519 // The first one is the server's.
 }
 
 // builtWithoutTLS reports whether the server lacks OpenSSL, as it does after a plain "./configure".

@@ -25,6 +25,7 @@ import (
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -89,6 +90,7 @@ func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a d
 		if err != nil {
 			return a, fmt.Errorf("read the certificates of --ca: %w", err)
 		}
+		trusted = pemfile.Text(trusted)
 	}
 	for host := range strings.SplitSeq(r.Options.Get("ip"), ",") {
 		r.Progress("connecting to z/VM at %s", host)

@@ -5,7 +5,6 @@ package fencedevice
 import (
 	"context"
 	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"slices"
@@ -15,6 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -58,17 +58,12 @@ func CheckCanPin(conf *config.Config, name string) error {
 // Successor parses a certificate that is going to replace the current one of a server. It takes the first one of a
 // file in PEM or DER form. It refuses one that has expired, but accepts one that is not valid yet.
 func Successor(text []byte, now time.Time) (*x509.Certificate, error) {
-	for block, rest := pem.Decode([]byte(platform.Text(text))); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" {
-			text = block.Bytes
-			break
-		}
+	all, err := pemfile.Certificates(text)
+	if err != nil {
+		return nil, err
 	}
-	c, err := x509.ParseCertificate(text)
-	switch {
-	case err != nil:
-		return nil, errors.New("it has no certificate in PEM or DER form")
-	case now.After(c.NotAfter):
+	c := all[0]
+	if now.After(c.NotAfter) {
 		return nil, fmt.Errorf("its certificate expired on %s", c.NotAfter.UTC().Format(time.DateOnly))
 	}
 	return c, nil

@@ -6,9 +6,7 @@ package setup
 import (
 	"bytes"
 	"context"
-	"crypto/x509"
 	"encoding/pem"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +15,7 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // Trust is what a person says about certificates that the cluster does not know.
@@ -108,24 +107,16 @@ func (m Machine) pin(device config.FenceOptions, servers []guestwatch.Certificat
 	return option, nil
 }
 
-// MissingCertificates returns what must be appended to the PEM text existing, so that it has all certificates of the
-// PEM text more. It leaves out everything else in more, which may also have a private key. It fails if more has no
+// MissingCertificates returns what must be appended to existing, a [pemfile.Text], so that it has all certificates of
+// the file more. It leaves out everything else in more, which may also have a private key. It fails if more has no
 // certificate.
 func MissingCertificates(existing, more []byte) (missing []byte, err error) {
-	err = errors.New("there is no certificate in PEM form")
-	for block, rest := pem.Decode(more); block != nil; block, rest = pem.Decode(rest) {
-		if _, invalid := x509.ParseCertificate(block.Bytes); invalid != nil {
-			continue
-		}
-		err = nil // One valid certificate is enough.
-		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})
+	all, err := pemfile.Certificates(more)
+	for _, c := range all {
+		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: c.Raw})
 		if !bytes.Contains(existing, text) {
 			missing = append(missing, text...)
 		}
-	}
-	lacksNewline := len(existing) > 0 && !bytes.HasSuffix(existing, []byte("\n"))
-	if missing != nil && lacksNewline {
-		missing = append([]byte("\n"), missing...)
 	}
 	return missing, err
 }
@@ -138,7 +129,7 @@ func (f *Files) AddCA(e Entry) ([]byte, error) {
 	if f.Certificates == nil {
 		f.Certificates = map[string][]byte{}
 	}
-	existing := f.Certificates[config.FenceCAFile]
+	existing := pemfile.Text(f.Certificates[config.FenceCAFile])
 	missing, err := MissingCertificates(existing, e.CA)
 	f.Certificates[config.FenceCAFile] = slices.Concat(existing, missing)
 	return missing, err

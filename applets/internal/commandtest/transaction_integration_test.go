@@ -393,7 +393,7 @@ func TestTransaction_TriesSecrets(t *testing.T) {
 
 	c.n1.Write("/usr/sbin/fence_test", "#!/bin/sh\ngrep -q right "+c.n1.Root+"$(sed -n s/^ssl_ca=//p)\n")
 	c.n1.run(1, "a\nwrong one\n", "security secret set "+ca, "was not changed")
-	c.n1.run(0, "the\nright one\n", "security secret set "+ca)
+	c.n1.run(0, "\ufeffthe\r\nright one", "security secret set "+ca)
 	if got := c.n3.read(ca); got != "the\nright one\n" {
 		t.Errorf("n3 has the file %q", got)
 	}

@@ -30,6 +30,7 @@ import (
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/pemfile"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -242,6 +243,7 @@ func (h *Certificate) load() error {
 	if err != nil {
 		return err
 	}
+	text = pemfile.Text(text)
 	if h.pair != nil && bytes.Equal(text, h.text) {
 		return nil
 	}
@@ -275,7 +277,7 @@ func parsePair(text []byte) (pair tls.Certificate, err error) {
 	if begun > blocks {
 		return pair, errors.New("it is truncated or damaged")
 	}
-	pair, err = tls.X509KeyPair(text, text)
+	pair, err = pemfile.KeyPair(text, text)
 	if err == nil {
 		_, err = x509.ParseCertificates(slices.Concat(pair.Certificate...))
 	}

@@ -110,6 +110,9 @@ func TestCertificate_ChangesOnlyWhenAsked(t *testing.T) {
 		{"no file", func() { check(t, s.env.FS.Remove(s.file)) }, true, ""},
 		{"a name more", func() { s.given = append(s.given, "more.example") }, true, ""},
 		{"the administrator's", func() { s.write(t, authority.CertPEM+authority.KeyPEM) }, false, "is an authority"},
+		{"the administrator's, from Notepad", func() {
+			s.write(t, "\ufeff"+signed.CertPEM+"\ufeff"+signed.KeyPEM)
+		}, false, ""},
 		{"the administrator's below luci's first line", func() {
 			s.write(t, selfMade+"\n"+signed.CertPEM+signed.KeyPEM)
 		}, false, ""},
@@ -155,7 +158,7 @@ func TestCertificate_Replaced(t *testing.T) {
 	own := nodetest.Issue("box", false, now.AddDate(0, 1, 0), &authority.Certificate)
 	expired := nodetest.Issue("box", false, now.Add(-time.Hour), nil)
 	for _, tc := range []struct{ text, why string }{
-		{"", "failed to find any PEM data"},
+		{"", "there is no certificate"},
 		{own.CertPEM + authority.CertPEM, `ending in "PRIVATE KEY"`},
 		{own.KeyPEM + own.CertPEM + authority.CertPEM[:200], "truncated"},
 		{own.CertPEM + authority.KeyPEM, "does not match"},

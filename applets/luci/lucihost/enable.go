@@ -9,7 +9,6 @@ package lucihost
 import (
 	"cmp"
 	"context"
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -28,6 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/firewalld"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 const (
@@ -105,12 +105,11 @@ func (o OnNode) certificate(file string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read luci's certificate: %w", err)
 	}
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if block.Type == "CERTIFICATE" {
-			return block.Bytes, nil
-		}
+	all, err := pemfile.Certificates(text)
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", file, err)
 	}
-	return nil, fmt.Errorf("%s has no certificate", file)
+	return all[0].Raw, nil
 }
 
 // connect gives the cluster to luci, with the nodes that luci reaches, and adds an administrator if there is none.

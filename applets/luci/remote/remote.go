@@ -9,7 +9,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
-	"crypto/x509"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -25,7 +24,7 @@ import (
 	"github.com/haobox/haobox/applets/luci/webapi"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/webproxy"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // These limits are our choice.
@@ -121,10 +120,11 @@ func tlsConfig(o Options) (*tls.Config, error) {
 	case o.Fingerprint != "" && o.CA != nil:
 		return nil, errors.New("give a fingerprint or a CA file, not both")
 	case o.CA != nil:
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM([]byte(platform.Text(o.CA))) {
-			return nil, errors.New("the CA file has no certificate in PEM format")
+		roots, err := pemfile.Pool(o.CA)
+		if err != nil {
+			return nil, fmt.Errorf("read the CA file: %w", err)
 		}
+		config.RootCAs = roots
 	case o.Fingerprint != "":
 		want, err := hex.DecodeString(strings.ReplaceAll(o.Fingerprint, ":", ""))
 		if err != nil || len(want) != sha256.Size {

@@ -5,7 +5,6 @@ package luci
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"maps"
@@ -17,6 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/luci"
 	"github.com/haobox/haobox/internal/util/webproxy"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // provider returns the settings for logins through OpenID Connect. o maps the names of luci's command-line options to
@@ -49,15 +49,16 @@ func (o options) provider(env platform.Env) (*luci.OIDC, error) {
 	}
 	transport := webproxy.Transport()
 	if o.has("oidc-ca") {
-		transport.TLSClientConfig = &tls.Config{RootCAs: x509.NewCertPool()}
-		if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM([]byte(platform.Text(authorities))) {
-			return nil, fmt.Errorf("--oidc-ca: %s has no certificate in PEM format", o["oidc-ca"])
+		roots, err := pemfile.Pool(authorities)
+		if err != nil {
+			return nil, fmt.Errorf("--oidc-ca: %s: %w", o["oidc-ca"], err)
 		}
+		transport.TLSClientConfig = &tls.Config{RootCAs: roots}
 	}
 	scopes := strings.Fields(strings.ReplaceAll(cmp.Or(o["oidc-scopes"], "profile"), ",", " "))
 	scopes = slices.DeleteFunc(scopes, func(s string) bool { return s == "openid" }) // luci always asks for that one.
 	return &luci.OIDC{
-		Issuer: o["oidc-issuer"], ClientID: o["oidc-client-id"], Secret: strings.TrimSpace(string(secret)),
+		Issuer: o["oidc-issuer"], ClientID: o["oidc-client-id"], Secret: strings.TrimSpace(platform.Text(secret)),
 		RedirectURL: redirectURL, Scopes: scopes, Transport: transport,
 		NameClaim:   cmp.Or(o["oidc-name-claim"], "preferred_username"),
 		GroupsClaim: cmp.Or(o["oidc-groups-claim"], "groups"),

@@ -17,7 +17,7 @@ func TestProvider_Options(t *testing.T) {
 	env, server := platformtest.NewEnv(t), httptest.NewTLSServer(http.NotFoundHandler())
 	defer server.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	for name, text := range map[string][]byte{"/ca": ca, "/secret": []byte("hush\n")} {
+	for name, text := range map[string][]byte{"/ca": ca, "/secret": []byte("\ufeffhush \r\n")} {
 		if err := env.FS.WriteFile(name, text, 0o600); err != nil {
 			t.Fatal(err)
 		}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // maxCAFile is the size of the largest CA file, in bytes. Our choice: a distribution's whole bundle has 250 KiB.
@@ -47,9 +48,9 @@ func (c *caFiles) load(files platform.FS, name string) (*x509.CertPool, error) {
 	if known, ok := c.byName.Load(name); ok && bytes.Equal(known.(caFile).text, text) {
 		return known.(caFile).roots, nil
 	}
-	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM([]byte(platform.Text(text))) {
-		return nil, fmt.Errorf("the CA file %s has no certificate in PEM format", name)
+	roots, err := pemfile.Pool(text)
+	if err != nil {
+		return nil, fmt.Errorf("the CA file %s is unusable: %w", name, err)
 	}
 	c.byName.Store(name, caFile{text, roots})
 	return roots, nil

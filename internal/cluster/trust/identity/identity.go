@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/nss"
+	"github.com/haobox/haobox/platform/pemfile"
 	"github.com/haobox/haobox/platform/proc"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -103,7 +104,7 @@ func Load(fsys platform.FS, dir, program string) (pair tls.Certificate, err erro
 	}
 	key, err := fsys.ReadFile(keyFile)
 	if err == nil {
-		pair, err = tls.X509KeyPair(cert, key)
+		pair, err = pemfile.KeyPair(cert, key)
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return pair, err
 	}
@@ -149,7 +150,7 @@ func NodeFingerprint(fsys platform.FS) (string, error) {
 	} else if err != nil {
 		return "", fmt.Errorf("read the certificate of this node: %w", err)
 	}
-	block, _ := pem.Decode(text)
+	block, _ := pem.Decode(pemfile.Text(text))
 	if block == nil {
 		return "", fmt.Errorf("%s is not a certificate", file)
 	}

@@ -28,6 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 const (
@@ -107,7 +108,7 @@ func (c *Clients) filesIn(dir, prefix string) ([]clientFile, error) {
 			continue
 		}
 		text, rerr := c.FS.ReadFile(name)
-		block, _ := pem.Decode(text)
+		block, _ := pem.Decode(pemfile.Text(text))
 		if rerr != nil || block == nil {
 			continue
 		}
@@ -179,13 +180,9 @@ func (c *Clients) client(f clientFile, now time.Time) (_ trust.Trust, valid bool
 
 const authorityFile = CertDir + "/auth_CAs.pem"
 
-func (c *Clients) authorities() (all []*x509.Certificate) {
+func (c *Clients) authorities() []*x509.Certificate {
 	text, _ := c.FS.ReadFile(authorityFile) // without the file there are none
-	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil && block.Type == "CERTIFICATE" {
-			all = append(all, cert)
-		}
-	}
+	all, _ := pemfile.Certificates(text)
 	return all
 }
 

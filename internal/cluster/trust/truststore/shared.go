@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // These are our kinds of entries. None of them grants trust.
@@ -178,7 +179,7 @@ func certificateID(files platform.FS, dir string) string {
 		return ""
 	}
 	text, _ := files.ReadFile(file) // A file that cannot be read has no certificate.
-	if block, _ := pem.Decode(text); block != nil {
+	if block, _ := pem.Decode(pemfile.Text(text)); block != nil {
 		return trust.ID(block.Bytes)
 	}
 	return ""
