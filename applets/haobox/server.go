@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/luci/remote"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
+	"github.com/haobox/haobox/platform"
 )
 
 // coreNeeds has the commands of the core that need less than root on a node.
@@ -138,7 +139,7 @@ func (cn connection) chooseServer(needs Needs, isRemote bool) error {
 	if token == nil {
 		token = []byte(cn.env.Getenv("HAOBOX_TOKEN"))
 	}
-	o.Token = strings.TrimSpace(string(token))
+	o.Token = strings.TrimSpace(platform.Text(token))
 	if o.Token == "" {
 		return errors.New("--server needs a token in HAOBOX_TOKEN or --token-file; create one on luci's Tokens page")
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/cmdtest"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // laptop runs the real haobox on a machine that is no node.
@@ -86,7 +87,8 @@ func TestLaptop(t *testing.T) {
 		t.Errorf("n2 runs with\n%s", text)
 	}
 
-	check(t, os.WriteFile(l.root+"/token", []byte(c.tokenOf("ann", "viewer").token+"\n"), 0o600))
+	token := platformtest.Saved(c.tokenOf("ann", "viewer").token + "\n")["PowerShell"]
+	check(t, os.WriteFile(l.root+"/token", []byte(token), 0o600))
 	l.runs(0, "--token-file /token config show --secrets", `passwd="***"`)
 	l.runs(1, "--token-file /token service stop web", "permission")
 }

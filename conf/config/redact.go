@@ -28,6 +28,7 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/util/lazyregexp"
+	"github.com/haobox/haobox/internal/util/settings"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 )
@@ -342,6 +343,7 @@ var looseAttr = lazyregexp.New(`([\w-]+)\s*=\s*(?:"([^"]*)|'([^']*))`)
 // LearnBroken is LearnConfig for a text that cannot be read as a whole: it reads the
 // tags one by one.
 func (r *Redactor) LearnBroken(text string, to *SecretSources) {
+	text = platform.Text([]byte(text))
 	r.LearnText(text)
 	for _, tag := range openTag().FindAllString(text, -1) {
 		if doc, err := xmldoc.Parse("", []byte(strings.TrimRight(tag, "/ \t\r\n")+"/>")); err == nil {
@@ -373,7 +375,15 @@ func (r *Redactor) LearnText(text string) {
 
 // LearnFile learns a file with secrets: each line is one, or a setting name=value.
 func (r *Redactor) LearnFile(text string) {
-	for line := range strings.Lines(text) {
+	// The faults are the lines that are no settings.
+	_ = settings.Read("", []byte(text), func(name, value string) error {
+		if Secret("fencedevice", name) {
+			r.learn(value, surelySecret)
+		}
+		return nil
+	})
+	// Other programs, such as mount.cifs, know neither quotes nor remarks.
+	for line := range strings.Lines(platform.Text([]byte(text))) {
 		line = strings.TrimSpace(line)
 		name, value, ok := strings.Cut(line, "=")
 		if ok && !Secret("fencedevice", strings.TrimSpace(name)) {

@@ -79,3 +79,21 @@ func TestLoadRedactor_ReadError(t *testing.T) {
 		t.Error("a cluster.conf that cannot be read counts as one without secrets")
 	}
 }
+
+func TestRedactor_FilesFromAnEditor(t *testing.T) {
+	t.Parallel()
+	broken := func(r *Redactor, text string) { r.LearnBroken(text, &SecretSources{}) }
+	for text, learn := range map[string]func(*Redactor, string){
+		"HUSH7x\n":                           (*Redactor).LearnFile,
+		"Password = 'HUSH7x' # since May\n":  (*Redactor).LearnFile,
+		"<fencedevice passwd='HUSH7x'/> <\n": broken,
+	} {
+		for name, file := range platformtest.Saved(text) {
+			r := NewRedactor()
+			learn(r, file)
+			if got := r.Text("sent HUSH7x in vain"); got != "sent *** in vain" {
+				t.Errorf("%q, %s: got %q", text, name, got)
+			}
+		}
+	}
+}

@@ -15,9 +15,11 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
+	"strings"
 
 	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/pemfile"
 )
 
 // The record is stored twice, in different trees, so that the loss or an old version of either one shows.
@@ -113,8 +115,40 @@ func (id ID) check(value []byte) error {
 	return nil
 }
 
-// OnDisk returns what the file has, whatever the record says.
+// OnDisk returns the value that the file has, whatever the record says.
 func (id ID) OnDisk(files platform.FS) ([]byte, error) {
+	file, err := id.readFile(files)
+	if err != nil {
+		return nil, err
+	}
+	return id.valueIn(file), nil
+}
+
+// OnDisk is that of the ID, except that a secret keeps the blanks at its end if they were set as a part of it.
+func (e Entry) OnDisk(files platform.FS) ([]byte, error) {
+	file, err := e.readFile(files)
+	if err != nil {
+		return nil, err
+	}
+	if e.Kind == Secret {
+		for _, text := range []string{string(file), platform.Text(file)} {
+			if value := []byte(strings.TrimRight(text, "\r\n")); e.Sum == e.sumOf(value) {
+				return value, nil
+			}
+		}
+	}
+	return e.valueIn(file), nil
+}
+
+// valueIn leaves out what an editor adds to a secret. Other programs read the other files, so each byte counts there.
+func (id ID) valueIn(file []byte) []byte {
+	if id.Kind != Secret {
+		return file
+	}
+	return bytes.TrimRight([]byte(platform.Text(file)), " \t\r\n")
+}
+
+func (id ID) readFile(files platform.FS) ([]byte, error) {
 	info, err := files.Stat(id.Path())
 	if err != nil {
 		return nil, err
@@ -122,11 +156,7 @@ func (id ID) OnDisk(files platform.FS) ([]byte, error) {
 	if !info.Mode().IsRegular() { // A pipe would never end.
 		return nil, fmt.Errorf("%s is not a regular file", id.Path())
 	}
-	text, err := files.ReadFile(id.Path())
-	if id.Kind == Secret {
-		text = bytes.TrimRight(text, "\r\n") // An editor adds that.
-	}
-	return text, err
+	return files.ReadFile(id.Path())
 }
 
 // Damage says how the file differs from the entry, such as "missing". It is "" if the file is right.
@@ -176,9 +206,9 @@ func (e Entry) Edit(files platform.FS) []byte {
 		return nil
 	}
 	// A file that has only the beginning of the secret, without a newline, was truncated and not edited. An editor
-	// would have added a newline, which OnDisk removes, so that the file would be longer than text.
-	if e.Kind == Secret && bytes.HasPrefix(e.Value, text) {
-		if info, err := files.Stat(e.Path()); err != nil || info.Size() == int64(len(text)) {
+	// would have added a newline.
+	if e.Kind == Secret {
+		if file, err := e.readFile(files); err != nil || bytes.HasPrefix(e.Value, file) {
 			return nil
 		}
 	}
@@ -187,6 +217,7 @@ func (e Entry) Edit(files platform.FS) []byte {
 
 // isPEM reports whether a text has PEM blocks, and all of them are complete.
 func isPEM(text []byte) bool {
+	text = pemfile.Text(text)
 	blocks := 0
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		blocks++

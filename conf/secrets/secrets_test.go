@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/conf/secrets"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
 )
 
@@ -149,4 +150,55 @@ func FuzzDecode(f *testing.F) {
 			t.Error(diff)
 		}
 	})
+}
+
+// holding returns a node on which the file of id has a content.
+func holding(t *testing.T, id secrets.ID, content string) platform.FS {
+	t.Helper()
+	files := platformtest.NewEnv(t).Env.FS
+	if err := files.MkdirAll(secrets.Dir, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := files.WriteFile(id.Path(), []byte(content), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	return files
+}
+
+func TestRead_FileFromAnEditor(t *testing.T) {
+	t.Parallel()
+	r := with(secrets.Record{}, zvm, secrets.Origin{}, "hush ü")
+	for name, file := range platformtest.Saved("hush ü\n") {
+		files := holding(t, zvm, file)
+		if got, err := secrets.Read(files, "zvm"); got != "hush ü" {
+			t.Errorf("%s: got %q and %v", name, got, err)
+		}
+		if damage := r.Get(zvm).Damage(files); damage != "" {
+			t.Errorf("%s: the file is %s", name, damage)
+		}
+	}
+}
+
+func TestEntry_Edit(t *testing.T) {
+	t.Parallel()
+	ca := secrets.ID{secrets.File, secrets.FenceCAPath}
+	const old, next = "-----BEGIN X-----\nAAAA\n-----END X-----\n", "\ufeff-----BEGIN X-----\nBBBB\n-----END X-----\n"
+	for name, tc := range map[string]struct {
+		id                        secrets.ID
+		value, file, damage, edit string
+	}{
+		"a blank that was set":    {zvm, "hush ", "hush ", "", ""},
+		"that, saved by Notepad":  {zvm, "hush ", "\ufeffhush \r\n", "", ""},
+		"a BOM that was recorded": {zvm, "\ufeffhush", "\ufeffhush", "", ""},
+		"cut behind a blank":      {zvm, "hush now", "hush ", "altered", ""},
+		"shortened by a person":   {zvm, "hush now", "hush \n", "altered", "hush"},
+		"another certificate":     {ca, old, next, "altered", next},
+		"half a certificate":      {ca, old, next[:25], "altered", ""},
+	} {
+		r, files := with(secrets.Record{}, tc.id, secrets.Origin{}, tc.value), holding(t, tc.id, tc.file)
+		e := r.Get(tc.id)
+		if damage, edit := e.Damage(files), e.Edit(files); damage != tc.damage || string(edit) != tc.edit {
+			t.Errorf("%s: the damage is %q, and the edit %q", name, damage, edit)
+		}
+	}
 }
