@@ -54,6 +54,6 @@ func passphraseFlag() cli.Flag {
 func (bc backupCommands) protection(c *cli.Context) passphrase.Source {
 	return passphrase.Source{
 		File: c.String("passphrase-file"), FS: bc.env.FS, None: c.Bool("no-encryption"),
-		Ask: bc.askSecret(c), Typed: proc.IsTerminal(bc.env.Stdin),
+		Ask: bc.askWith(c, bc.prompter.Verbatim), Typed: proc.IsTerminal(bc.env.Stdin),
 	}
 }

@@ -3,6 +3,7 @@
 package haobox
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -167,10 +168,17 @@ func (t terminal) serviceResult(c *cli.Context) func(service.Result, error) erro
 
 // askSecret returns the function that prompts for a secret. A terminal does not show what is typed.
 func (t terminal) askSecret(c *cli.Context) func(string) (string, error) {
+	return t.askWith(c, t.prompter.Secret)
+}
+
+// askWith is askSecret with another method of the prompter.
+func (t terminal) askWith(
+	c *cli.Context, read func(context.Context, platform.Env, string) (string, error),
+) func(string) (string, error) {
 	return func(what string) (string, error) {
 		if !proc.IsTerminal(t.env.Stdin) {
 			defer t.progress("") // Piped input is not echoed, so the line of the prompt must be ended here.
 		}
-		return t.prompter.Secret(c.Context, t.env, what)
+		return read(c.Context, t.env, what)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/haobox/haobox/internal/util/passphrase"
+	"github.com/haobox/haobox/internal/util/prompt"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // typing returns a person who types some answers, and then ends the input.
@@ -63,5 +65,66 @@ func TestPassphrase_Decrypt(t *testing.T) {
 				t.Errorf("%s: got %q", name, got)
 			}
 		}
+	}
+}
+
+// sources returns the two ways to give a file: by its name, and as standard input.
+func sources(t *testing.T, file string) (named, piped passphrase.Source) {
+	t.Helper()
+	env := platformtest.NewEnv(t).WithStdin(file)
+	if err := env.FS.WriteFile("/phrase", []byte(file), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	ask := func(what string) (string, error) { return new(prompt.Prompter).Verbatim(t.Context(), env, what) }
+	return passphrase.Source{FS: env.FS, File: "/phrase"}, passphrase.Source{Ask: ask}
+}
+
+func TestPassphrase_NewFromAnEditor(t *testing.T) {
+	t.Parallel()
+	for name, file := range platformtest.Saved("long enough\n") {
+		named, piped := sources(t, file)
+		for _, source := range []passphrase.Source{named, piped} {
+			if got, err := source.New(); got != "long enough" {
+				t.Errorf("%s: got %q and %v", name, got, err)
+			}
+		}
+	}
+}
+
+func TestPassphrase_DecryptFromAnEditor(t *testing.T) {
+	t.Parallel()
+	saved := platformtest.Saved("long enough\n")
+	wide, _, _ := strings.Cut(saved["PowerShell"], "\n")
+	for name, tc := range map[string]struct {
+		phrase passphrase.Passphrase
+		file   string
+		piped  bool
+	}{
+		"saved again":                    {"long enough", saved["PowerShell"], false},
+		"saved again, with blanks":       {"long enough", saved["trailing blanks"], true},
+		"made with blanks":               {"long enough \t", saved["trailing blanks"], true},
+		"made with a BOM and a blank":    {"\ufefflong enough ", "\ufefflong enough \r\n", false},
+		"made with a BOM":                {"\ufefflong enough", saved["Notepad"], true},
+		"made with a BOM, which is gone": {"\ufefflong enough", saved["clean"], false},
+		"made with UTF-16":               {passphrase.Passphrase(wide), saved["PowerShell"], false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			file, err := tc.phrase.Encrypt([]byte("key"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			source, piped := sources(t, tc.file)
+			if tc.piped {
+				source = piped
+			}
+			r, err := source.Decrypt(bytes.NewReader(file), 1<<10)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got, _ := io.ReadAll(r); string(got) != "key" {
+				t.Errorf("got %q", got)
+			}
+		})
 	}
 }

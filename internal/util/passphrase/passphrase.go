@@ -56,38 +56,47 @@ func (s Source) New() (Passphrase, error) {
 	} else if s.None {
 		return "", nil
 	}
-	phrase, err := s.read("Passphrase for the backup")
+	given, err := s.read("Passphrase for the backup")
 	if err != nil {
 		return "", fmt.Errorf("%w; a backup gives root on all nodes, so it is encrypted: give --passphrase-file, "+
 			"or --no-encryption if it is protected in another way", err)
 	}
+	phrase := platform.FirstLine(given)
 	if utf8.RuneCountInString(phrase) < minLength {
 		return "", fmt.Errorf("the passphrase needs at least %d characters", minLength)
 	}
 	if s.File == "" && s.Typed {
-		if again, err := s.Ask("Repeat it"); err != nil || again != phrase {
+		if again, err := s.Ask("Repeat it"); err != nil || platform.FirstLine([]byte(again)) != phrase {
 			return "", errors.New("the two passphrases differ")
 		}
 	}
 	return Passphrase(phrase), nil
 }
 
-func (s Source) read(what string) (phrase string, err error) {
+// read returns all of the file, or the answer.
+func (s Source) read(what string) (text []byte, err error) {
 	switch {
 	case s.File != "":
-		var text []byte
 		text, err = s.FS.ReadFile(s.File)
-		phrase, _, _ = strings.Cut(string(text), "\n")
-		phrase = strings.TrimRight(phrase, "\r")
 	case s.Ask != nil:
-		phrase, err = s.Ask(what)
+		var answer string
+		answer, err = s.Ask(what)
+		text = []byte(answer)
 	default:
 		err = errors.New("it cannot be asked for here")
 	}
 	if err != nil {
-		return "", fmt.Errorf("read the passphrase: %w", err)
+		return nil, fmt.Errorf("read the passphrase: %w", err)
 	}
-	return phrase, nil
+	return text, nil
+}
+
+// readings returns the passphrases that a text may stand for. New takes the first. There are also backups whose
+// passphrase has all that an editor has added: the blanks at its end, or a byte order mark, which nobody can type.
+func readings(text []byte) []string {
+	line, _, _ := strings.Cut(string(text), "\n")
+	line = strings.TrimRight(line, "\r")
+	return slices.Compact([]string{platform.FirstLine(text), line, "\ufeff" + strings.TrimPrefix(line, "\ufeff")})
 }
 
 func (p Passphrase) cipher(salt []byte) (cipher.AEAD, error) {
@@ -130,7 +139,7 @@ func (s Source) Decrypt(from io.Reader, limit int64) (io.Reader, error) {
 	if !Encrypted(file) {
 		return file, nil
 	}
-	phrase, err := s.read("Passphrase of the backup")
+	given, err := s.read("Passphrase of the backup")
 	if err != nil {
 		return nil, fmt.Errorf("%w; the backup is encrypted, so give --passphrase-file", err)
 	}
@@ -142,13 +151,14 @@ func (s Source) Decrypt(from io.Reader, limit int64) (io.Reader, error) {
 		return nil, ErrWrong
 	}
 	salt, sealed := text[len(header):][:saltSize], text[len(header)+saltSize:]
-	aead, err := Passphrase(phrase).cipher(salt)
-	if err != nil {
-		return nil, err
+	for _, phrase := range readings(given) {
+		aead, err := Passphrase(phrase).cipher(salt)
+		if err != nil {
+			return nil, err
+		}
+		if backup, err := aead.Open(nil, nil, sealed, nil); err == nil {
+			return bytes.NewReader(backup), nil
+		}
 	}
-	backup, err := aead.Open(nil, nil, sealed, nil)
-	if err != nil {
-		return nil, ErrWrong
-	}
-	return bytes.NewReader(backup), nil
+	return nil, ErrWrong
 }

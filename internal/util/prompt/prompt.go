@@ -29,11 +29,24 @@ const maxInput = 64 << 10
 type Prompter struct {
 	mu sync.Mutex
 	// in reads the standard input of the first question's Env.
-	in *bufio.Reader
+	in func() *bufio.Reader
 }
 
-// Secret prints what is wanted and returns the next line. A terminal does not show what is typed.
+// Secret prints what is wanted and returns the next line. A terminal does not show what is typed. A line from a file
+// or a pipe loses the blanks at its end, like that of any password file.
 func (p *Prompter) Secret(ctx context.Context, env platform.Env, what string) (string, error) {
+	text, err := p.Verbatim(ctx, env, what)
+	if err != nil || proc.IsTerminal(env.Stdin) {
+		return text, err
+	}
+	if text = platform.FirstLine([]byte(text)); text == "" {
+		return "", ErrNoAnswer
+	}
+	return text, nil
+}
+
+// Verbatim is Secret, but keeps all blanks.
+func (p *Prompter) Verbatim(ctx context.Context, env platform.Env, what string) (string, error) {
 	return p.line(ctx, env, true, what+": ")
 }
 
@@ -55,11 +68,13 @@ func (p *Prompter) line(ctx context.Context, env platform.Env, secret bool, ques
 		defer fmt.Fprintln(env.Stderr) // No terminal echoes an Enter, so end the line of the question here.
 	}
 	if p.in == nil {
-		p.in = bufio.NewReader(io.LimitReader(env.Stdin, maxInput))
+		p.in = sync.OnceValue(func() *bufio.Reader {
+			return bufio.NewReader(platform.TextReader(io.LimitReader(env.Stdin, maxInput)))
+		})
 	}
 	got := make(chan string, 1)
 	go func() { // A read from a terminal cannot be interrupted, so this goroutine may outlive ctx.
-		text, _ := p.in.ReadString('\n') // An error counts as the end of the input. A last line needs no newline.
+		text, _ := p.in().ReadString('\n') // An error counts as the end of the input. A last line needs no newline.
 		got <- text
 	}()
 	select {

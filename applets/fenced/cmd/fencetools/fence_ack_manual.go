@@ -104,7 +104,7 @@ func confirmAndAcknowledge(ctx context.Context, env platform.Env, node string) e
 	}
 	// A read error needs no handling: anything but the exact word aborts.
 	answer, _ := bufio.NewReader(env.Stdin).ReadString('\n')
-	if strings.TrimSuffix(answer, "\n") != "absolutely" {
+	if platform.FirstLine([]byte(answer)) != "absolutely" {
 		fmt.Fprintln(env.Stdout, "Aborted.")
 		return exit.With(ackExitError)
 	}

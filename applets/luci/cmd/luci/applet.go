@@ -280,7 +280,7 @@ func backUpOrRestore(ctx context.Context, env platform.Env, o options, given, wo
 	}
 	if o["restore"] != "-" { // Otherwise standard input has the backup.
 		questions := new(prompt.Prompter)
-		protection.Ask = func(what string) (string, error) { return questions.Secret(ctx, env, what) }
+		protection.Ask = func(what string) (string, error) { return questions.Verbatim(ctx, env, what) }
 	}
 	if err == nil {
 		err = do(env, dir, file, protection)
