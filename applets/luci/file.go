@@ -83,7 +83,10 @@ func (r configChanges) queueFile(name, text string) error {
 	if len(r.pending()) > 0 {
 		return errors.New("a file would replace your pending changes; apply or discard them first")
 	}
-	doc, err := r.masks.unmask(r.scope.state.conf.Doc, text)
+	doc, err := config.Parse("cluster.conf", []byte(text))
+	if err == nil { // The masks can be found only in the decoded text.
+		doc, err = r.masks.unmask(r.scope.state.conf.Doc, doc.UTF8())
+	}
 	if err != nil {
 		return err
 	}

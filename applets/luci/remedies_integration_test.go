@@ -27,6 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // TestRemedies_EachKind: no kind of problem is forgotten, each button leads somewhere, and a viewer can only look.
@@ -305,12 +306,23 @@ func TestFile(t *testing.T) {
 	upload(strings.Replace(text, `name="c"`, `name="d"`, 1)).sees(`for the cluster "d"`)
 	upload(strings.Replace(text, masked+"#", masked+"#x", 1)).sees("luci cannot replace")
 	larger := strings.Repeat(" ", maxBody) + "</cluster>"
-	upload(strings.NewReplacer(`login="me"`, `login="you"`, "</cluster>", larger).Replace(text)).
-		sees("Upload edited.conf", `login="you"`, "!may undo")
+	edited := strings.NewReplacer(`login="me"`, `login="you"`, "</cluster>", larger).Replace(text)
+	upload(platformtest.Saved(edited)["PowerShell"]).sees("Upload edited.conf", `login="you"`, "!may undo")
 	n.has(t, `login="me"`)
 	b.apply()
 	n.has(t, `login="you"`, `passwd="fence-hush"`, "old-hush", `config_version="2"`)
 	upload(text).sees("The file has version 1, and the cluster has version 2")
+}
+
+func TestLastSeen_Latin1(t *testing.T) {
+	c := newConsole(t)
+	c.manageStopped(sample("c", "n1"), "n1")
+	const text = "<?xml version='1.0' encoding='ISO-8859-1'?><cluster name='c' config_version='9' alias='gr\xfcn'/>"
+	managed := c.cluster("c")
+	check(t, managed.saveLastSeen(must(parseAnswer([]byte(text), nil))))
+	if got := managed.lastKnown().Root.Get("alias"); got != "grün" {
+		t.Errorf("the alias is %q", got)
+	}
 }
 
 func TestForms_DefaultsOfTheNode(t *testing.T) {

@@ -61,7 +61,7 @@ func (c *cluster) saveLastSeen(doc *xmldoc.Document) error {
 		return nil
 	}
 	name := strconv.Itoa(max(0, config.VersionOf(doc)))
-	if err := c.s.save(lastSeenFolder(c.name), name, lastSeen{string(doc.Bytes())}); err != nil {
+	if err := c.s.save(lastSeenFolder(c.name), name, lastSeen{doc.UTF8()}); err != nil {
 		return err
 	}
 	return c.forgetSeen(name)
@@ -211,7 +211,7 @@ func (r configPages) restoreVersion() error {
 	if len(r.changes.pending()) > 0 {
 		return errors.New("restoring would replace your pending changes; apply or discard them first")
 	}
-	err = r.changes.queueWhole(change{Title: fmt.Sprint("Restore version ", n), Restore: string(doc.Bytes())})
+	err = r.changes.queueWhole(change{Title: fmt.Sprint("Restore version ", n), Restore: doc.UTF8()})
 	if err != nil {
 		return err
 	}

@@ -28,7 +28,16 @@ func subject(e *xmldoc.Element) string {
 }
 
 func wrongRoot(e *xmldoc.Element) breach {
-	return breach{"the root element must be <cluster>", "Expecting element cluster, got " + e.Name}
+	hint := hintForRoot(e)
+	return breach{"the root element must be <cluster>" + hint, "Expecting element cluster, got " + e.Name + hint}
+}
+
+// hintForRoot says what to do with a file of another kind, or is "".
+func hintForRoot(e *xmldoc.Element) string {
+	if e.Name == "cib" {
+		return `; "haobox config import" converts a CIB of Pacemaker`
+	}
+	return ""
 }
 
 func invalidValue(e *xmldoc.Element, attr string) breach {

@@ -76,7 +76,7 @@ func (o Operator) acceptDifferences(ctx context.Context, s *Spec) error {
 // findDifferences has the nodes of a service compared, and names each difference that is about to be accepted.
 func (o Operator) findDifferences(ctx context.Context, d Definition) (api.PreflightResult, error) {
 	found, err := api.Preflight.Call(ctx, o.Daemons(),
-		api.PreflightRequest{Config: string(d.doc.Bytes()), Compare: d.ID()})
+		api.PreflightRequest{Config: d.doc.UTF8(), Compare: d.ID()})
 	if err != nil {
 		return found, fmt.Errorf("compare the nodes: %w", err)
 	}

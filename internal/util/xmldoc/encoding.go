@@ -5,6 +5,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/charmap"
 
@@ -27,16 +28,22 @@ func (p *parser) decode(file []byte) (string, error) {
 	if m := declaredEncoding.FindStringSubmatch(text); m != nil {
 		name = m[2]
 	}
-	wide := len(text) != len(file) && !p.doc.bom // Its byte order mark has said more than the declaration.
-	switch enc := strings.ToLower(name); {
+	// An editor that changes the encoding writes a byte order mark, and leaves the declaration as it is.
+	wide := len(text) != len(file) && !p.doc.bom
+	enc := strings.ToLower(name)
+	latin1 := enc == "iso-8859-1" || enc == "iso8859-1" || enc == "latin1" || enc == "latin-1"
+	windows := enc == "windows-1252" || enc == "cp1252"
+	switch {
 	case wide, enc == "utf-16":
 		return declareUTF8(text), nil
 	case enc == "", enc == "utf-8", enc == "utf8", enc == "us-ascii", enc == "ascii":
 		return text, nil
-	case enc == "iso-8859-1", enc == "iso8859-1", enc == "latin1", enc == "latin-1":
+	case (latin1 || windows) && p.doc.bom && utf8.ValidString(text):
+		return declareUTF8(text), nil
+	case latin1:
 		p.doc.encoding = name
 		return charmap.ISO8859_1.NewDecoder().String(text)
-	case enc == "windows-1252", enc == "cp1252":
+	case windows:
 		return charmap.Windows1252.NewDecoder().String(declareUTF8(text))
 	}
 	return "", p.fail(wholeFile, ErrEncoding,

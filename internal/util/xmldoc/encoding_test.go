@@ -31,8 +31,10 @@ func TestParse_AsWindowsSavesIt(t *testing.T) {
 func TestUTF8(t *testing.T) {
 	t.Parallel()
 	for file, want := range map[string]string{
-		"<?xml version='1.0' encoding='latin1'?><a>\xfc</a>": "<?xml version='1.0' encoding='UTF-8'?><a>ü</a>",
-		"\ufeff<a b='é'><!-- gr\xfcn --></a>":                "<a b='é'><!-- grün --></a>",
+		"<?xml version='1.0' encoding='latin1'?><a>\xfc</a>":       "<?xml version='1.0' encoding='UTF-8'?><a>ü</a>",
+		"\ufeff<?xml version='1.0' encoding='latin1'?><a>ü</a>":    "<?xml version='1.0' encoding='UTF-8'?><a>ü</a>",
+		"\ufeff<?xml version='1.0' encoding='latin1'?><a>\xfc</a>": "<?xml version='1.0' encoding='UTF-8'?><a>ü</a>",
+		"\ufeff<a b='é'><!-- gr\xfcn --></a>":                      "<a b='é'><!-- grün --></a>",
 	} {
 		if got := mustParse(t, file).UTF8(); got != want {
 			t.Errorf("%q: got %q", file, got)

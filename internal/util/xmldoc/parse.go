@@ -117,6 +117,8 @@ func Fault(err error) string {
 	for _, quoting := range []struct{ prefix, safeText string }{
 		{"invalid character entity", "invalid character entity; write & as &amp;"},
 		{"illegal character code", "a character that XML does not allow"},
+		{"invalid UTF-8", "a character in another encoding; save the file as UTF-8"},
+		{"unquoted or missing attribute value", `unquoted or missing attribute value; use straight quotes: name="x"`},
 		{"invalid XML name", "invalid XML name"},
 		{"invalid characters between", "invalid characters in an end tag"},
 	} {
@@ -135,7 +137,11 @@ func (p *parser) add(n Node, off int) error {
 	}
 	if n.Kind == KindText && strings.TrimSpace(n.Text) != "" {
 		lead := len(n.Raw) - len(strings.TrimLeft(n.Raw, " \t\r\n"))
-		return p.fail(off+lead, ErrSyntax, "text outside the root element")
+		text := "text outside the root element"
+		if p.doc.Root == nil {
+			text += "; the file must be XML from its first line on"
+		}
+		return p.fail(off+lead, ErrSyntax, text)
 	}
 	p.doc.nodes = append(p.doc.nodes, n)
 	return nil

@@ -157,7 +157,10 @@ func TestParse_Errors(t *testing.T) {
 	}{
 		{"empty file", "", "f: /: not well-formed: no root element", xmldoc.ErrSyntax},
 		{"only a comment", "<!-- a -->", "f: /: not well-formed: no root element", xmldoc.ErrSyntax},
-		{"not XML", "totem {\n}\n", "f:1:1: /: not well-formed: text outside the root element", xmldoc.ErrSyntax},
+		{"Notepad's ANSI", "<a b='\xfc'/>",
+			"f:1:9: /: not well-formed: a character in another encoding; save the file as UTF-8", xmldoc.ErrSyntax},
+		{"not XML", "totem {\n}\n", "f:1:1: /: not well-formed: text outside the root element; " +
+			"the file must be XML from its first line on", xmldoc.ErrSyntax},
 		{"the manual's figure 1", "<a>\n<b/>\n</rm>\n",
 			"f:3:1: /a: not well-formed: </rm> where </a> is expected, to end <a> of line 1", xmldoc.ErrSyntax},
 		{"end without start", "</a>", "f:1:1: /: not well-formed: </a> without a start tag", xmldoc.ErrSyntax},
@@ -242,8 +245,9 @@ func FuzzParse(f *testing.F) {
 			}
 			return
 		}
-		converted := regexp.MustCompile(`(?i)utf-16|1252`).MatchString(text) || !strings.HasPrefix(text, "\ufeff") &&
-			platform.Text([]byte(text)) != text
+		redeclared := regexp.MustCompile(`(?i)utf-16|1252|^\x{feff}<\?xml[^>]*(8859|latin)`)
+		wide := !strings.HasPrefix(text, "\ufeff") && platform.Text([]byte(text)) != text
+		converted := redeclared.MatchString(text) || wide
 		if got := string(d.Bytes()); got != text && !converted {
 			t.Fatalf("got %q, want %q", got, text)
 		}

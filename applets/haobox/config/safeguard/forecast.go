@@ -24,7 +24,7 @@ func (Checks) Forecast(ctx context.Context, env platform.Env, old, next *config.
 	before, after := old.Set(resource.Builtin()), next.Set(resource.Builtin())
 	stopped := stoppedFirst(old, next)
 	simulated, err := api.ForecastChange.Call(ctx, api.NewClient(env.FS).WithLimit(configapply.AskLimit),
-		api.ChangeForecastRequest{Config: string(next.Doc.Bytes()), Stopped: stopped})
+		api.ChangeForecastRequest{Config: next.Doc.UTF8(), Stopped: stopped})
 	if err != nil { // Without a simulation, the two files still show what may be interrupted.
 		f.Interruptions = explain.MayInterrupt(before, after)
 		for _, id := range stopped {

@@ -128,7 +128,7 @@ func tryResources(ctx context.Context, env platform.Env, c configapply.Candidate
 	}
 	// After any other error of the status, the request is still tried, and its own error refuses the change. If it
 	// succeeds, only the two checks below that need st are skipped.
-	request := api.PreflightRequest{Config: string(c.New.Doc.Bytes()), Force: c.Force}
+	request := api.PreflightRequest{Config: c.New.Doc.UTF8(), Force: c.Force}
 	result, err := api.Preflight.Call(ctx, api.NewClient(env.FS), request)
 	if err != nil {
 		return configapply.Findings{Problems: []string{"check the new resources: " + err.Error()}}
@@ -191,7 +191,7 @@ func isJoining(n api.Node) bool {
 func (Checks) TakeOver(ctx context.Context, env platform.Env, c configapply.Candidate) ([]string, error) {
 	c.New = confchange.UnderOldNames(c.Old, c.New)
 	request := api.PreflightRequest{
-		Config: string(c.New.Doc.Bytes()), TakeOver: true, Force: c.Force,
+		Config: c.New.Doc.UTF8(), TakeOver: true, Force: c.Force,
 	}
 	result, err := api.Preflight.Call(ctx, api.NewClient(env.FS), request)
 	if err != nil {
