@@ -30,6 +30,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
 )
 
 // operation is an address of the API.
@@ -231,7 +232,7 @@ func (r apiRequest) readInput(in reflect.Value) error {
 	into := []any{in.Interface()}
 	if r.posted() {
 		into = nil // The body has the whole input, so readQuery refuses any parameter.
-		body := json.NewDecoder(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody))
+		body := json.NewDecoder(platform.TextReader(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody)))
 		body.DisallowUnknownFields()
 		if err := body.Decode(in.Interface()); err != nil && err != io.EOF {
 			return errors.New(quoted(err.Error(), maxQuoted))

@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/applets/luci/webapi"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // program calls the API with a token.
@@ -207,6 +208,17 @@ func TestTokens_BlanksAreHarmless(t *testing.T) {
 	secret := c.tokenOf("ann", "").token
 	c.program("  "+secret+"\t\u00a0").gets(200, "GET /about", "")
 	c.program(secret+" more").gets(401, "GET /about", "")
+}
+
+func TestAPI_BodyFromAnEditor(t *testing.T) {
+	c := newConsole(t)
+	p := c.tokenOf("ann", "")
+	for name, body := range platformtest.Saved("{\n\"theme\": \"dark\"\n}\n") {
+		p.gets(200, "POST /preferences", `{"theme":"light"}`).gets(200, "POST /preferences", body)
+		if theme := must(c.user("ann")).Theme; theme != "dark" {
+			t.Errorf("%s: the theme is %q", name, theme)
+		}
+	}
 }
 
 func TestTokens_ReloadMakesNoSecond(t *testing.T) {

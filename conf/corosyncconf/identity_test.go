@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/conf/corosyncconf"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 const twoNodes = `<cluster name="web" config_version="1"><clusternodes>
@@ -132,6 +133,19 @@ func TestForeign(t *testing.T) {
 	} {
 		if got := corosyncconf.Foreign(tc.text); got != tc.want {
 			t.Errorf("%s: foreign is %v", tc.name, got)
+		}
+	}
+}
+
+func TestIdentityOf_FileFromAnEditor(t *testing.T) {
+	t.Parallel()
+	const text = "totem {\n\tcluster_name: web\n}\nnodelist {\n\tnode {\n\t\tname: n1\n\t\tnodeid: 7\n\t}\n}\n"
+	files := platformtest.Saved(text)
+	files["remarks"] = strings.ReplaceAll(text, "\n", " # as before {\n")
+	for name, file := range files {
+		id := corosyncconf.IdentityOf([]byte(file))
+		if id.Cluster != "web" || len(id.Nodes) != 1 || id.Nodes[0].Name != "n1" || id.Nodes[0].ID != 7 {
+			t.Errorf("%s: got %+v", name, id)
 		}
 	}
 }

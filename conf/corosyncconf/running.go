@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/platform"
 )
 
 // Running holds the values of a running corosync, by the keys of cmap_keys(7).
@@ -170,14 +173,23 @@ func settings(c *config.Config) map[string]string {
 	return out
 }
 
+// remark matches a line with a remark behind a brace or a value of one word. In a longer value, such as a command, a
+// "#" may mean something else.
+var remark = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(\w+\s*\{|\}|\w+\s*:\s*\S+\s)\s*#`)
+})
+
 // Walk reads a corosync.conf(5). It calls begin for each section and set for each value.
 // Sections have their whole path: "nodelist.node".
 func Walk(conf []byte, begin func(section string), set func(section, key, value string)) {
 	var open []string
-	for line := range strings.Lines(string(conf)) {
+	for line := range strings.Lines(platform.Text(conf)) {
 		line = strings.TrimSpace(line)
 		if strings.HasPrefix(line, "#") {
 			continue
+		}
+		if m := remark().FindStringSubmatch(line); m != nil {
+			line = m[1]
 		}
 		key, value, _ := strings.Cut(line, ":")
 		switch section, opens := strings.CutSuffix(line, "{"); {

@@ -1,7 +1,6 @@
 package agentproto
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -175,8 +174,8 @@ func FromText(options []Option, text []byte) (*Values, error) {
 		return nil, usagef("Parse error: more than %d bytes on standard input", maxInput)
 	}
 	v := &Values{options: options, set: map[string]string{}}
-	for n, line := range bytes.Split(text, []byte("\n")) {
-		if err := v.readLine(n+1, strings.Trim(string(line), " \t\r\v\f")); err != nil {
+	for n, line := range strings.Split(platform.Text(text), "\n") {
+		if err := v.readLine(n+1, strings.Trim(line, " \t\r\v\f")); err != nil {
 			return nil, err
 		}
 	}

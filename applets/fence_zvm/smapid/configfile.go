@@ -37,6 +37,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
+	"github.com/haobox/haobox/platform"
 )
 
 // parseConfig reads the text of a configuration file called name. read opens the
@@ -305,7 +306,7 @@ func (s *system) user(r *reader) setter {
 			{"password", r.str(&password)},
 			{"password_file", value(r, &password, func(name string) (string, error) {
 				b, err := r.readFile(r.relative(name))
-				return strings.TrimRight(string(b), "\r\n"), err
+				return platform.FirstLine(b), err
 			})},
 			{"expired", r.boolean(&u.Expired)},
 		})

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
+	"github.com/haobox/haobox/platform"
 )
 
 // Flags holds the command-line options, which override the file.
@@ -50,9 +51,13 @@ type Flags struct {
 	CertNames []string
 }
 
-// Setup combines the configuration file and the options. read returns the content of a file. The error lists all
+// Setup combines the configuration file and the options. readFile returns the content of a file. The error lists all
 // mistakes, and not only the first.
-func (f Flags) Setup(read func(name string) ([]byte, error)) (Setup, error) {
+func (f Flags) Setup(readFile func(name string) ([]byte, error)) (Setup, error) {
+	read := func(name string) ([]byte, error) {
+		file, err := readFile(name)
+		return []byte(platform.Text(file)), err
+	}
 	setup := Setup{Sim: zvmsim.Default()}
 	if f.Instant {
 		setup.Sim.Systems[0].Delays = zvmsim.InstantDelays()

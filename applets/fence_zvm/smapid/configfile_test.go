@@ -3,6 +3,7 @@ package smapid
 import (
 	"errors"
 	"io/fs"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fence_zvm/smapi"
 	"github.com/haobox/haobox/applets/fence_zvm/zvmsim"
+	"github.com/haobox/haobox/platform/platformtest"
 )
 
 // files is a folder in memory.
@@ -352,4 +354,30 @@ func TestFlags_Instant(t *testing.T) {
 
 func parseText(name string, text []byte, read func(string) ([]byte, error)) (Setup, error) {
 	return parseConfig(name, text, read, zvmsim.DefaultDelays())
+}
+
+func TestFlags_FilesFromAnEditor(t *testing.T) {
+	t.Parallel()
+	entry := zvmsim.Entry{Requester: "HA", Target: "ALL", Function: "ALL"}
+	const config = "control: ctl\nauthlist_file: auth\nusers:\n  - name: HA\n    password_file: pw\n"
+	files := map[string]map[string]string{
+		"c.yml": platformtest.Saved(config),
+		"pw":    platformtest.Saved("HUSH\n"),
+		"auth":  platformtest.Saved(zvmsim.FormatEntry(entry) + "\n"),
+	}
+	files["auth"]["trailing blanks"] = zvmsim.FormatEntry(entry) + "  \n" // An AUTHLIST has columns, and so no tabs.
+	for form := range files["pw"] {
+		read := func(name string) ([]byte, error) { return []byte(files[name][form]), nil }
+		setup, err := Flags{Config: "c.yml"}.Setup(read)
+		if err != nil {
+			t.Errorf("%s: %v", form, err)
+			continue
+		}
+		s := setup.Sim.Systems[0]
+		entries, faults := zvmsim.ParseAuthList(s.Members[0].AuthList, true)
+		if setup.Control != "ctl" || s.Users[0].Password != "HUSH" || !slices.Equal(entries, []zvmsim.Entry{entry}) {
+			t.Errorf("%s: got %q, %q and %v; faults: %v", form, setup.Control, string(s.Users[0].Password), entries,
+				faults)
+		}
+	}
 }

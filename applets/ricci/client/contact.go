@@ -211,7 +211,7 @@ func (d *Dialer) checkKnownHost(address, fingerprint string, add bool) error {
 		return err
 	}
 	var others strings.Builder
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(platform.Text(text)) {
 		// A line has an address, a fingerprint, and perhaps the mark. An entry without the mark is replaced below.
 		switch f := strings.Fields(line); {
 		case len(f) < 2 || f[0] != address:

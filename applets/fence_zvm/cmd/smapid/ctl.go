@@ -293,14 +293,14 @@ func (t *control) authority(c *cli.Context) error {
 		if err != nil {
 			return err
 		}
-		in.AuthList = new(string(text))
+		in.AuthList = new(platform.Text(text))
 	}
 	if name := c.String("namelist"); name != "" {
 		text, err := t.env.FS.ReadFile(name)
 		if err != nil {
 			return err
 		}
-		in.NameList = string(text)
+		in.NameList = platform.Text(text)
 	}
 	out, err := t.client().SetAuthority(t.ctx, c.Args().First(), in)
 	if err != nil {
