@@ -39,6 +39,10 @@ type CIB struct {
 	// elements and resources are indexed by ID. Of two elements with the same ID, the first counts.
 	elements  map[string]*xmldoc.Element
 	resources map[string]*Resource
+	// locationsOf has the entries of Locations, by the outermost resource of each.
+	locationsOf map[*Resource][]Location
+	// faulty has the elements of Faults.
+	faulty map[*xmldoc.Element]bool
 	// pending describes the actions without a result.
 	pending   []string
 	hasStatus bool
@@ -106,6 +110,7 @@ func Parse(name string, text []byte) (*CIB, error) {
 	c := &CIB{
 		Doc: doc, Configuration: doc.Root.Child("configuration"), Running: Placement{},
 		elements: map[string]*xmldoc.Element{}, resources: map[string]*Resource{},
+		locationsOf: map[*Resource][]Location{}, faulty: map[*xmldoc.Element]bool{},
 	}
 	if doc.Root.Name != "cib" || c.Configuration == nil {
 		return nil, fmt.Errorf(`%s is not a CIB with a configuration: save one with "cibadmin -Q"`, name)
@@ -128,6 +133,10 @@ func Parse(name string, text []byte) (*CIB, error) {
 	c.readNodes()
 	c.readResources()
 	c.readConstraints()
+	for _, l := range c.Locations {
+		top := l.Resource.Top()
+		c.locationsOf[top] = append(c.locationsOf[top], l)
+	}
 	c.readStatus()
 	return c, nil
 }
@@ -138,7 +147,8 @@ func isReference(e *xmldoc.Element) bool {
 }
 
 func (c *CIB) fault(e *xmldoc.Element, format string, args ...any) {
-	if !slices.ContainsFunc(c.Faults, func(f Fault) bool { return f.Elem == e }) {
+	if !c.faulty[e] {
+		c.faulty[e] = true
 		c.Faults = append(c.Faults, Fault{e, fmt.Sprintf(format, args...)})
 	}
 }

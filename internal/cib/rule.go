@@ -122,11 +122,8 @@ func (c *CIB) Offered(r *Resource, n *Node) bool {
 	if c.Properties.Bool("symmetric-cluster", true) {
 		return true
 	}
-	return slices.ContainsFunc(c.Locations, func(l Location) bool {
+	return slices.ContainsFunc(c.locationsOf[r.Top()], func(l Location) bool {
 		ofOtherPrimitive := l.Resource != r && l.Resource.Kind == Primitive
-		if l.Resource.Top() != r.Top() || ofOtherPrimitive {
-			return false
-		}
-		return l.Role != Promoted && l.Rule.Holds(n)
+		return !ofOtherPrimitive && l.Role != Promoted && l.Rule.Holds(n)
 	})
 }

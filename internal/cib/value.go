@@ -120,6 +120,8 @@ var leadingNumber = lazyregexp.New(`^\s*[-+]?\d+`)
 // Score reads a score. Only capitals spell INFINITY, what follows a number is ignored, and any other text is 0.
 func Score(text string) int {
 	switch text {
+	case "": // Most scores are not set.
+		return 0
 	case "INFINITY", "+INFINITY":
 		return Infinity
 	case "-INFINITY":

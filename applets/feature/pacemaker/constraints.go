@@ -140,10 +140,11 @@ func (t *translation) colocate(x, with step, score int, influence string) {
 
 // order adds an order constraint, unless there is one that differs only in its ID.
 func (t *translation) order(first, then event, kind string, symmetrical bool) {
-	same := func(o order) bool { return o == order{o.id, first, then, kind, symmetrical} }
-	if !slices.ContainsFunc(t.orders, same) {
-		id := t.ids.claim(first.resource + "-then-" + then.resource)
-		t.orders = append(t.orders, order{id, first, then, kind, symmetrical})
+	o := order{first: first, then: then, kind: kind, symmetrical: symmetrical}
+	if !t.ordered[o] {
+		t.ordered[o] = true
+		o.id = t.ids.claim(first.resource + "-then-" + then.resource)
+		t.orders = append(t.orders, o)
 	}
 }
 

@@ -61,7 +61,7 @@ type Options struct {
 
 // Export returns the configuration in a format.
 func Export(c *config.Config, format string, opt Options) (string, error) {
-	x := exporter{conf: c, Options: opt, ids: ids{}}
+	x := exporter{conf: c, Options: opt, ids: ids{}, noted: map[string]bool{}}
 	if err := x.checkNames(); err != nil {
 		return "", err
 	}
@@ -113,8 +113,9 @@ type exporter struct {
 	all    []*stonith
 	levels []level
 	notes  []string
-	hidden []string // fence devices whose password is not in the text
-	shown  []string // and those whose password is
+	noted  map[string]bool // has the same texts as notes
+	hidden []string        // fence devices whose password is not in the text
+	shown  []string        // and those whose password is
 	b      strings.Builder
 }
 
@@ -179,7 +180,11 @@ func (x *exporter) checkMethod(node string, m config.Method) bool {
 }
 
 func (x *exporter) note(format string, args ...any) {
-	addOnce(&x.notes, fmt.Sprintf(format, args...))
+	text := fmt.Sprintf(format, args...)
+	if !x.noted[text] {
+		x.noted[text] = true
+		x.notes = append(x.notes, text)
+	}
 }
 
 func addOnce(list *[]string, s string) {
@@ -399,7 +404,7 @@ func (x *exporter) hide(device string, params []config.Arg) []config.Arg {
 			continue // Our agents resolve the reference themselves, and it reveals nothing.
 		}
 		if named {
-			addOnce(&x.notes, fmt.Sprintf("%s is the content of %s/%s.", variable(device, a.Name), secrets.Dir, name))
+			x.note("%s is the content of %s/%s.", variable(device, a.Name), secrets.Dir, name)
 		}
 		list := &x.shown
 		if !x.Secrets || named {
@@ -605,10 +610,12 @@ func (x *exporter) cib() string {
 	return b.String()
 }
 
+// escape writes the value of an attribute of XML.
+var escape = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "\n", "&#10;", "\t", "&#9;")
+
 func writeXML(b *strings.Builder, e *xmldoc.Element, depth int) {
 	indent := strings.Repeat("  ", depth)
 	b.WriteString(indent + "<" + e.Name)
-	escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;", "\n", "&#10;", "\t", "&#9;")
 	for _, a := range e.Attrs {
 		b.WriteString(" " + a.Name + `="` + escape.Replace(a.Value) + `"`)
 	}

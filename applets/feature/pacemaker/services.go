@@ -51,8 +51,15 @@ func (s *service) id() string { return s.Node.ID() }
 type translation struct {
 	*exporter
 	set *resource.Set
-	// kept are the services that are exported.
+	// builtin has the resource types with the defaults of the agents, not those of <resource-defaults>.
+	builtin resource.Rules
+	// agents are the resource types for which haobox has an OCF agent.
+	agents []agents.Kind
+	// kept are the services that are exported, and byID has the same.
 	kept []*service
+	byID map[string]*service
+	// ordered has the orders of the model, without their IDs.
+	ordered map[order]bool
 	// primitiveIDs has the id of each resource.
 	primitiveIDs map[*resource.Node]string
 }
@@ -63,7 +70,10 @@ func (x *exporter) services() {
 	for _, f := range faulty {
 		x.note("%s is left out: %s", f.ID, x.conf.Redactor().Text(f.Why.Message()))
 	}
-	t := translation{exporter: x, set: set, primitiveIDs: map[*resource.Node]string{}}
+	t := translation{
+		exporter: x, set: set, builtin: resource.Builtin(), agents: catalog.Kinds(), byID: map[string]*service{},
+		ordered: map[order]bool{}, primitiveIDs: map[*resource.Node]string{},
+	}
 	for _, r := range x.all { // The fence devices already have their ids, which no other resource may take.
 		x.ids.claim(r.name)
 	}
@@ -99,14 +109,7 @@ func (x *exporter) services() {
 }
 
 // find returns a service that is exported, or nil.
-func (t *translation) find(id string) *service {
-	for _, s := range t.kept {
-		if s.id() == id {
-			return s
-		}
-	}
-	return nil
-}
+func (t *translation) find(id string) *service { return t.byID[id] }
 
 // choose keeps the services that Pacemaker can run. One that lacks a part, or something it needs, is worse than none.
 func (t *translation) choose() {
@@ -114,11 +117,9 @@ func (t *translation) choose() {
 		s := &service{Node: top, Service: top.Service(), Relations: t.set.Relations(top)}
 		s.members = membersOf(top)
 		t.kept = append(t.kept, s)
+		t.byID[s.id()] = s
 	}
-	// An earlier service may need the dropped one, so each round checks all services again.
-	for dropped := true; dropped; {
-		dropped = t.dropOne()
-	}
+	t.dropObstructed()
 	for _, s := range t.kept {
 		for _, id := range s.Promotes {
 			t.find(id).promoter = s // It exists: obstacle has dropped each service that needs a missing one.
@@ -137,16 +138,29 @@ func membersOf(top *resource.Node) (members []*resource.Node) {
 	return members
 }
 
-// dropOne removes the first service that cannot be exported from t.kept, and reports whether there was one.
-func (t *translation) dropOne() bool {
+// dropObstructed removes the services that cannot be exported, always the first of them that is left.
+func (t *translation) dropObstructed() {
+	neededBy := map[string][]int{} // These are indexes of t.kept, as far as the loop has got.
 	for i, s := range t.kept {
-		if why := t.obstacle(s); why != "" {
-			t.note("%s is left out: %s", s.id(), why)
-			t.kept = slices.Delete(t.kept, i, i+1)
-			return true
+		for _, id := range s.needs() {
+			neededBy[id] = append(neededBy[id], i)
+		}
+		// An earlier service may need a dropped one, and is then checked again.
+		for todo := []int{i}; len(todo) > 0; {
+			x := t.kept[todo[0]]
+			todo = todo[1:]
+			if t.find(x.id()) == nil {
+				continue
+			}
+			if why := t.obstacle(x); why != "" {
+				t.note("%s is left out: %s", x.id(), why)
+				delete(t.byID, x.id())
+				todo = append(todo, neededBy[x.id()]...)
+				slices.Sort(todo)
+			}
 		}
 	}
-	return false
+	t.kept = slices.DeleteFunc(t.kept, func(s *service) bool { return t.find(s.id()) == nil })
 }
 
 // obstacle says why a service cannot be exported, or returns "".
@@ -156,7 +170,7 @@ func (t *translation) obstacle(s *service) string {
 		switch {
 		case n.Synchronous():
 			return n.ID() + " works only with rgmanager; Pacemaker has the agents pgsqlms and pgsql"
-		case !slices.ContainsFunc(catalog.Kinds(), func(k agents.Kind) bool { return k.Type == typ }):
+		case !slices.ContainsFunc(t.agents, func(k agents.Kind) bool { return k.Type == typ }):
 			return "haobox has no OCF agent for " + n.ID() + "; write it as <ocf> with an agent of Pacemaker"
 		case n.Resource.Refs > 1 && !n.Traits().PathFromParent:
 			return n.ID() + " is used more than once, which Pacemaker cannot do; put it into a clone"
@@ -408,7 +422,7 @@ func (t *translation) primitive(s *service, n *resource.Node, in *part) *primiti
 	case typ == "script" && path.Dir(get("file")) == "/etc/init.d":
 		p.agent = "lsb:" + path.Base(get("file"))
 	default:
-		p.params = nativeParams(n, p.id)
+		p.params = t.nativeParams(n, p.id)
 	}
 	if in.promotable {
 		actions = append(actions, resource.ActionPromote, resource.ActionDemote)
@@ -456,8 +470,8 @@ func ocfParams(n *resource.Node) (all args) {
 
 // nativeParams returns the parameters for one of haobox's own agents, without those that the agent finds out by
 // itself. Inherited values are written out, because Pacemaker has no resource tree to inherit from.
-func nativeParams(n *resource.Node, id string) (all args) {
-	rules := resource.Builtin() // with the defaults of the agents, not those of <resource-defaults>
+func (t *translation) nativeParams(n *resource.Node, id string) (all args) {
+	rules := t.builtin
 	for _, v := range n.Values() {
 		p := rules.Find(n.Resource.Rule.Type).Param(v.Name) // Only an <ocf> has values that its type does not declare.
 		ofWholeService := n.Parent == nil && v.Name != "name"

@@ -79,6 +79,16 @@ type importer struct {
 	items             []*item
 	primitives, roles map[*cib.Resource]*item
 	services          []*service
+	// serviceAt has the index of each of services, by its ID.
+	serviceAt map[string]int
+	// together are the links between the items that must run together.
+	together []link
+	// pings are the primitives that set a node attribute by pinging, by the name of that attribute.
+	pings map[string][]*cib.Resource
+	// domains has the name of each failover domain that was written, by all else that its element says.
+	domains map[string]string
+	// priorities are the different priorities of the items, the lowest first.
+	priorities []int
 	// names has the names of the services, in lower case.
 	names map[string]bool
 	// agents caches the results of Options.OCF.
@@ -90,10 +100,11 @@ type importer struct {
 // Import converts a configuration. What it cannot convert is in the rows, so it has no error.
 func Import(c *cib.CIB, opt Options) *Result {
 	m := &importer{
-		CIB: c, opt: opt, ledger: ledger{notes: map[*xmldoc.Element][]note{}}, names: map[string]bool{},
+		CIB: c, opt: opt, ledger: newLedger(), names: map[string]bool{},
 		primitives: map[*cib.Resource]*item{}, roles: map[*cib.Resource]*item{},
 		agents: map[resource.OCFAgent]*resource.Rule{}, result: Result{Members: map[string]Member{}},
-		unserved: map[resource.OCFAgent][]string{},
+		unserved: map[resource.OCFAgent][]string{}, serviceAt: map[string]int{}, domains: map[string]string{},
+		pings: map[string][]*cib.Resource{},
 	}
 	for _, f := range c.Faults {
 		m.refuse(f.Elem, "%s", f.Text)
@@ -111,13 +122,13 @@ func Import(c *cib.CIB, opt Options) *Result {
 	m.result.items = m.items
 	m.rest()
 	root.Note = "Imported from Pacemaker. The comments name the elements of its CIB."
-	// The file is written twice, because its top comment depends on what the validator says about it.
-	m.validate(layout.Write(root))
+	m.result.Conf = layout.Write(root)
+	m.validate(m.result.Conf)
 	m.result.Rows = m.rows(c.Configuration)
 	if m.result.Refused() {
 		root.Note += "\n     INCOMPLETE: the import has refused some of them. Do not use this file as it is."
+		m.result.Conf = layout.Write(root)
 	}
-	m.result.Conf = layout.Write(root)
 	return &m.result
 }
 

@@ -97,5 +97,5 @@ func (x *item) holds(y *item) bool { return y.isIn(x) }
 // reliesOn reports whether an item belongs to a service, or to one that it follows, directly or not. A service
 // follows its leaders, which choose their nodes before it.
 func (s *service) reliesOn(x *item) bool {
-	return reachable(s, x.service, func(y *service) []*service { return y.leaders })
+	return reachable(s, x.service, (*service).ahead)
 }

@@ -37,6 +37,10 @@ type item struct {
 	after []*item
 	// awaited says that another service must restart when it does.
 	awaited bool
+	// dependents are the links from the items that must run with it.
+	dependents []link
+	// neededOutside says that it, or an item inside it, is needed by one that is not inside it.
+	neededOutside bool
 
 	// Later steps set these: the service that the item goes into, and its place in the tree of that service.
 	service  *service
@@ -249,6 +253,8 @@ func (x *item) stickiness() int {
 	}
 	return cib.Score(x.res.Meta.Get("resource-stickiness"))
 }
+
+func (x *item) priority() int { return cib.Score(x.res.Meta.Get("priority")) }
 
 // String names an item in a sentence.
 func (x *item) String() string {

@@ -54,6 +54,11 @@ func (m *importer) skipIfLeftOut(e *xmldoc.Element, resources ...*cib.Resource) 
 
 // locations gives the items their scores and location rules.
 func (m *importer) locations() {
+	for _, r := range m.Primitives() {
+		if name := r.PingAttribute(); name != "" {
+			m.pings[name] = append(m.pings[name], r)
+		}
+	}
 	// A constraint that names no resource is not among those that are converted later, so each one is first listed as
 	// unchanged. The later steps add to that.
 	for _, e := range m.Configuration.Child("constraints").Elements() {
@@ -356,11 +361,9 @@ func agrees(c resource.Condition, rule cib.Rule, samples []string) bool {
 // pingValues returns the values but 0 that a ping resource gives an attribute, or nil if none sets it. The value is
 // the number of hosts that answer, times the multiplier.
 func (m *importer) pingValues(name string) (all []string) {
-	for _, r := range m.Primitives() {
-		if r.PingAttribute() == name {
-			for i := range strings.Fields(r.Params.Get("host_list")) {
-				all = append(all, strconv.Itoa((i+1)*cib.Score(cmp.Or(r.Params.Get("multiplier"), "1"))))
-			}
+	for _, r := range m.pings[name] {
+		for i := range strings.Fields(r.Params.Get("host_list")) {
+			all = append(all, strconv.Itoa((i+1)*cib.Score(cmp.Or(r.Params.Get("multiplier"), "1"))))
 		}
 	}
 	return all

@@ -203,7 +203,7 @@ func (s *service) hasOneNode() bool {
 	if s.copies() != "" && slices.ContainsFunc(s.leaders, single) {
 		return true
 	}
-	return len(slices.DeleteFunc(s.scores(), func(score int) bool { return score < 0 })) == 1
+	return len(slices.DeleteFunc(slices.Clone(s.scores), func(score int) bool { return score < 0 })) == 1
 }
 
 // neverExpires stands for no failure-timeout, because __max_restarts needs a time.
@@ -226,7 +226,7 @@ func (m *importer) subtree(t *xmldoc.Element, x *item, whole bool) {
 		t.Set("__independent_subtree", "2") // 2 means non-critical: the service keeps running without it.
 		m.announce(x.res.Elem, gap{FailedStart | StartsNowhere, x.holds, anyPlace},
 			"if it does not start, the others run without it, and do not try another node")
-		if m.neededOutside(x) {
+		if x.neededOutside {
 			m.announce(x.res.Elem, gap{anyFailure, x.holds, RunsMore | Restarts},
 				"after its failure, only its children stop, and not all of its dependents")
 		}
@@ -266,16 +266,23 @@ func (m *importer) independent(t *xmldoc.Element, x *item, ignored bool) {
 		t.Set("__max_restarts", strconv.Itoa(x.threshold()-1),
 			"__restart_expire_time", cmp.Or(x.expiry(), neverExpires), "__recovery", "relocate")
 	}
-	if m.neededOutside(x) {
+	if x.neededOutside {
 		m.announce(x.res.Elem, gap{StartsNowhere, x.is, RunsMore},
 			"if it starts on no node, the services that must run with it run without it")
 	}
 }
 
-// neededOutside reports whether an item, or one inside it, is needed by one that is not inside it.
-func (m *importer) neededOutside(x *item) bool {
-	return slices.ContainsFunc(x.service.items, func(y *item) bool { return y.awaited && y.isIn(x) }) ||
-		slices.ContainsFunc(m.mandatoryColocations(), func(t link) bool { return t.to.isIn(x) && !t.from.isIn(x) })
+// markNeededOutside sets neededOutside for x, and for the items around it, as far as others need x. Its service must
+// be nested.
+func (x *item) markNeededOutside() {
+	for outer := x; outer != nil && x.awaited; outer = outer.parent {
+		outer.neededOutside = true
+	}
+	for _, l := range x.dependents {
+		for outer := x; outer != nil && !l.from.isIn(outer); outer = outer.parent {
+			outer.neededOutside = true
+		}
+	}
 }
 
 // otherAnswers says what haobox does instead of the values of on-fail that it lacks.

@@ -69,12 +69,17 @@ func (m *importer) relate() {
 // convertMandatoryColocations converts the colocations with an infinite score. A service also starts after one that
 // it has to run with. That is reported as a difference, unless one of the orders in all asks for it too.
 func (m *importer) convertMandatoryColocations(all []sequence) {
-	for _, l := range m.mandatoryColocations() {
+	ordered := map[[2]*service]bool{}
+	for _, o := range all {
+		if o.mandatory {
+			ordered[[2]*service{o.from.service, o.to.service}] = true
+		}
+	}
+	for _, l := range m.together {
 		m.convertMandatoryColocation(l)
 		from, to := l.from.service, l.to.service
-		orders := func(o sequence) bool { return o.mandatory && o.from.service == from && o.to.service == to }
 		needsCondition := from != to && !from.promotes(l.to)
-		if needsCondition && !slices.ContainsFunc(all, orders) {
+		if needsCondition && !ordered[[2]*service{from, to}] {
 			m.announce(l.elem, gap{anyFailure, to.reliesOn, Restarts},
 				"%s also starts after %s, and restarts with it", from.name, to.name)
 		}
@@ -97,12 +102,22 @@ func (m *importer) promotion(role *item) {
 // tryFollow makes a service choose its node after a leader. It changes nothing, and reports false, if that would close
 // a circle.
 func (s *service) tryFollow(leader *service) bool {
-	if reachable(leader, s, func(x *service) []*service { return x.leaders }) {
-		return false
+	if slices.Contains(s.leaders, leader) {
+		return true
 	}
-	s.leaders = addOnce(s.leaders, leader)
-	return true
+	// The search goes from both ends in turn, because in a chain or a set one of them ends at once.
+	up, down := newSearch(leader, (*service).ahead), newSearch(s, (*service).behind)
+	for !up.seen[s] && !down.seen[leader] {
+		if !down.step() || !up.step() {
+			s.leaders, leader.followers = append(s.leaders, leader), append(leader.followers, s)
+			return true
+		}
+	}
+	return false
 }
+
+func (s *service) ahead() []*service  { return s.leaders }
+func (s *service) behind() []*service { return s.followers }
 
 func addOnce[T comparable](list []T, x T) []T {
 	if slices.Contains(list, x) {
@@ -161,7 +176,7 @@ func (m *importer) addLocationRule(x *item, rule locationRule) {
 }
 
 // bestScore returns the highest location score that a service has on any node, but at least 0.
-func (s *service) bestScore() int { return slices.Max(append(s.scores(), 0)) }
+func (s *service) bestScore() int { return slices.Max(append([]int{0}, s.scores...)) }
 
 // convertMandatoryColocation makes l.from run only together with l.to. Here and below, leavesInPlace reports that
 // failures of the dependent service do not move the other one, as they may in Pacemaker.
@@ -190,8 +205,8 @@ func (m *importer) convertMandatoryColocation(l link) {
 // nodes of the other. It does so even if the dependent one is disabled.
 func influencesPrimary(l link) bool {
 	// The scores can choose only if they differ among the nodes on which l.to is not banned.
-	own, seen := l.from.service.scores(), map[int]bool{}
-	for i, score := range l.to.service.scores() {
+	own, seen := l.from.service.scores, map[int]bool{}
+	for i, score := range l.to.service.scores {
 		if score >= 0 {
 			seen[own[i]] = true
 		}
@@ -472,8 +487,8 @@ func runsEverywhere(l link) bool {
 			return false
 		}
 	}
-	theirs := to.scores()
-	for i, score := range from.scores() {
+	theirs := to.scores
+	for i, score := range from.scores {
 		if score >= 0 && theirs[i] < 0 {
 			return false
 		}
@@ -526,11 +541,14 @@ func (m *importer) startThenStop(first, then *service, o cib.Order) {
 // that service, such as the address of a promoted database, it is now also kept apart from the service itself.
 func (m *importer) stopThenStart(x *item, then *service, o cib.Order) {
 	first := x.service
-	// between is the index of a service that goes with then, and that first is already kept apart from.
-	between := slices.IndexFunc(m.services, func(s *service) bool {
-		together := s.goesWith(then) || then.goesWith(s)
-		return first.excludes(s) && together
-	})
+	// between is the index of the first service that goes with then, and that first is already kept apart from.
+	between := len(m.services)
+	for _, c := range first.require {
+		i, known := m.serviceAt[c.Service]
+		if known && c.Not && (m.services[i].goesWith(then) || then.goesWith(m.services[i])) {
+			between = min(between, i)
+		}
+	}
 	switch {
 	case first.excludes(then):
 		first.comesFrom(o.Elem)
@@ -538,7 +556,7 @@ func (m *importer) stopThenStart(x *item, then *service, o cib.Order) {
 	case then.excludes(first):
 		then.comesFrom(o.Elem)
 		m.same(o.Elem, "require of service %s waits for that stop", then.name)
-	case between >= 0 && first.tryFollow(then):
+	case between < len(m.services) && first.tryFollow(then):
 		m.require(x, then.absence(), o.Elem)
 		m.differs(o.Elem, "%s never runs with %s, as it never does with %s; so it stops first",
 			first.name, then.name, m.services[between].name)

@@ -87,12 +87,26 @@ type note struct {
 // package cannot drop one silently.
 type ledger struct {
 	notes map[*xmldoc.Element][]note
+	// said has the same notes as a set: a constraint with a resource set gets one for each pair.
+	said map[statement]bool
 	// others are about things that are not elements of the CIB.
 	others []Row
 }
 
+// statement is a note with the element that it is about.
+type statement struct {
+	about *xmldoc.Element
+	note
+}
+
+func newLedger() ledger {
+	return ledger{notes: map[*xmldoc.Element][]note{}, said: map[statement]bool{}}
+}
+
 func (l *ledger) say(e *xmldoc.Element, v Verdict, format string, args ...any) {
-	if n := (note{v, fmt.Sprintf(format, args...)}); !slices.Contains(l.notes[e], n) {
+	n := note{v, fmt.Sprintf(format, args...)}
+	if !l.said[statement{e, n}] {
+		l.said[statement{e, n}] = true
 		l.notes[e] = append(l.notes[e], n)
 	}
 }

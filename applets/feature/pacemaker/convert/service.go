@@ -10,7 +10,6 @@
 package convert
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -27,8 +26,12 @@ type service struct {
 	// items are in the order of the file. There is at least one. All have the same copies, stopped and frozen, so the
 	// first one speaks for the service.
 	items []*item
-	// leaders are the services that choose their nodes before this one.
-	leaders []*service
+	// scores has the sum of the scores of the items for each node.
+	scores []int
+	// leaders are the services that choose their nodes before this one, and followers those that it is a leader of.
+	leaders, followers []*service
+	// locations are the location constraints that name its items, in the order of the file.
+	locations []*cib.Location
 	// depend and after are as in cluster.conf. hard has those of depend whose stop stops this service.
 	depend, hard, after []*service
 	require             []resource.Condition
@@ -47,15 +50,15 @@ func (s *service) id() string { return "service:" + s.name }
 // copies returns the attribute of cluster.conf that makes a service a clone, or "" if it runs once.
 func (s *service) copies() string { return s.items[0].copies }
 
-// scores returns the sum of the scores of the items for each node.
-func (s *service) scores() []int {
-	sum := make([]int, len(s.items[0].scores))
-	for _, x := range s.items {
-		for i, score := range x.scores {
-			sum[i] = cib.Add(sum[i], score)
-		}
+// add moves an item into the service.
+func (s *service) add(x *item) {
+	if len(s.items) == 0 {
+		s.scores = make([]int, len(x.scores))
 	}
-	return sum
+	x.service, s.items = s, append(s.items, x)
+	for i, score := range x.scores {
+		s.scores[i] = cib.Add(s.scores[i], score)
+	}
 }
 
 func (s *service) stickiness() (sum int) {
@@ -126,51 +129,55 @@ func (m *importer) colocated(c cib.Colocation) (all []link) {
 // formServices puts the items into services. The primitives of a clone share one. So do items that must run together,
 // unless one of them would often run without the other.
 func (m *importer) formServices() {
-	colocations := m.mandatoryColocations()
+	m.together = m.mandatoryColocations()
+	for _, l := range m.together {
+		l.to.dependents = append(l.to.dependents, l)
+	}
 	for _, x := range m.items {
-		x.service = &service{items: []*item{x}}
+		new(service).add(x)
 		bannedEverywhere := len(x.scores) > 0 && slices.Max(x.scores) < 0
 		if bannedEverywhere && !x.stopped {
 			x.stopped = true
 			m.differs(x.res.Elem, `no node may run %s, so its service has autostart="0"`, x)
 		}
 	}
-	spreadStops(colocations)
+	for _, x := range m.items {
+		if x.stopped {
+			x.spreadStop()
+		}
+	}
 	// Merge the services of the items that belong together.
-	for _, l := range colocations {
+	for _, l := range m.together {
 		if a, b := l.from.service, l.to.service; a != b && belongTogether(l) {
 			for _, x := range a.items {
-				x.service = b
+				b.add(x)
 			}
-			b.items = append(b.items, a.items...)
 		}
 	}
 	// List the services that are left, each with its items in the order of the file.
+	listed := map[*service]bool{}
 	for _, x := range m.items {
-		if !slices.Contains(m.services, x.service) {
+		if !listed[x.service] {
+			listed[x.service] = true
 			m.services = append(m.services, x.service)
 			x.service.items = nil
 		}
-		x.service.items = append(x.service.items, x)
+		x.service.add(x)
 	}
-	for _, s := range m.services {
+	for i, s := range m.services {
 		s.name = m.newName(s)
+		m.serviceAt[s.id()] = i
 	}
 }
 
-// spreadStops marks each item as stopped that must run with a stopped one. A colocation with a clone does not count,
-// unless it stands for a group. The loop repeats until the mark has spread along all chains.
-func spreadStops(colocations []link) {
-	for again := true; again; {
-		again = false
-		for _, l := range colocations {
-			if !l.to.stopped || l.from.stopped {
-				continue
-			}
-			if !l.touchesClone() || l.elem.Name == "group" {
-				l.from.stopped = true
-				again = true
-			}
+// spreadStop marks each item as stopped that must run with x, directly or not. A colocation with a clone does not
+// count, unless it stands for a group.
+func (x *item) spreadStop() {
+	for _, l := range x.dependents {
+		counts := !l.touchesClone() || l.elem.Name == "group"
+		if counts && !l.from.stopped {
+			l.from.stopped = true
+			l.from.spreadStop()
 		}
 	}
 }
@@ -199,8 +206,8 @@ func belongTogether(l link) bool {
 	// those that are left. Sharing is fine if no node is lost, or if a spare node remains. Otherwise l.to needs a
 	// service of its own, so that it can fail over without l.from.
 	own, both := 0, 0
-	dependent := l.from.service.scores()
-	for i, score := range l.to.service.scores() {
+	dependent := l.from.service.scores
+	for i, score := range l.to.service.scores {
 		if score >= 0 {
 			own++
 		}
@@ -230,9 +237,12 @@ func (m *importer) newName(s *service) string {
 	return m.uniqueName(name)
 }
 
+// notInNames replaces what the name of a service cannot have.
+var notInNames = strings.NewReplacer(":", "-", "@", "-", " ", "-", "=", "-")
+
 // uniqueName makes a valid name of a service that no other has, and reserves it.
 func (m *importer) uniqueName(name string) string {
-	name = strings.NewReplacer(":", "-", "@", "-", " ", "-", "=", "-").Replace(name)
+	name = notInNames.Replace(name)
 	name = strings.ToValidUTF8(name[:min(len(name), maxName)], "")
 	unique := name
 	for n := 2; m.names[strings.ToLower(unique)]; n++ {
@@ -242,18 +252,41 @@ func (m *importer) uniqueName(name string) string {
 	return unique
 }
 
-// reachable reports whether to can be reached from a node of a graph.
-func reachable[T comparable](from, to T, next func(T) []T) bool {
-	seen := map[T]bool{from: true}
-	for todo := []T{from}; len(todo) > 0; todo = todo[1:] {
-		for _, x := range next(todo[0]) {
-			if !seen[x] {
-				seen[x] = true
-				todo = append(todo, x)
-			}
+// search visits the nodes of a graph that can be reached from one of them, the nearest first.
+type search[T comparable] struct {
+	seen map[T]bool
+	todo []T
+	next func(T) []T
+}
+
+func newSearch[T comparable](from T, next func(T) []T) *search[T] {
+	return &search[T]{seen: map[T]bool{from: true}, todo: []T{from}, next: next}
+}
+
+// step adds the neighbours of one more node to seen. It reports false if no node was left, so that seen is complete.
+func (s *search[T]) step() bool {
+	if len(s.todo) == 0 {
+		return false
+	}
+	for _, x := range s.next(s.todo[0]) {
+		if !s.seen[x] {
+			s.seen[x] = true
+			s.todo = append(s.todo, x)
 		}
 	}
-	return seen[to]
+	s.todo = s.todo[1:]
+	return true
+}
+
+// reachable reports whether to can be reached from a node of a graph.
+func reachable[T comparable](from, to T, next func(T) []T) bool {
+	s := newSearch(from, next)
+	for !s.seen[to] {
+		if !s.step() {
+			return false
+		}
+	}
+	return true
 }
 
 // startsAfter reports whether an item is y, or waits for it within their service.
@@ -273,9 +306,10 @@ func (x *item) isIn(y *item) bool {
 // An item that waits for two branches joins them to one.
 func (m *importer) nest(s *service) (roots []*item) {
 	var sorted []*item
+	position := map[*item]int{} // in sorted
 	var place func(x *item)
 	place = func(x *item) {
-		if slices.Contains(sorted, x) {
+		if _, placed := position[x]; placed {
 			return
 		}
 		for _, y := range x.after {
@@ -283,19 +317,25 @@ func (m *importer) nest(s *service) (roots []*item) {
 		}
 		// outer has the items that x starts after, and those around them, in start order. They are linked into one
 		// chain, with x as its innermost item.
-		outer := slices.DeleteFunc(slices.Clone(sorted), func(y *item) bool {
-			return !slices.ContainsFunc(x.after, func(z *item) bool { return z.isIn(y) })
-		})
+		var outer []*item
+		for _, y := range x.after {
+			for ; y != nil; y = y.parent {
+				outer = append(outer, y)
+			}
+		}
+		slices.SortFunc(outer, func(a, b *item) int { return position[a] - position[b] })
 		var parent *item
-		for _, y := range append(outer, x) {
+		for _, y := range append(slices.Compact(outer), x) {
 			y.parent, parent = parent, y
 		}
+		position[x] = len(sorted)
 		sorted = append(sorted, x)
 	}
 	for _, x := range s.items {
 		place(x)
 	}
 	for _, x := range sorted {
+		x.markNeededOutside()
 		if x.parent == nil {
 			roots = append(roots, x)
 			continue
@@ -313,6 +353,12 @@ func (m *importer) nest(s *service) (roots []*item) {
 
 // writeServices fills the element rm.
 func (m *importer) writeServices(rm *xmldoc.Element) {
+	m.assignLocations()
+	for _, x := range m.items {
+		m.priorities = append(m.priorities, x.priority())
+	}
+	slices.Sort(m.priorities)
+	m.priorities = slices.Compact(m.priorities)
 	// services only collects the elements, so that they can follow the domains and the defaults in rm.
 	domains, services := xmldoc.NewElement("failoverdomains"), xmldoc.NewElement("rm")
 	for _, s := range m.services {
@@ -386,29 +432,24 @@ func sourceComment(s *service) string {
 // the higher priority first, and haobox the lower one, so the priority becomes a rank that counts from 1.
 func (m *importer) writeUses(elem *xmldoc.Element, s *service) {
 	var uses []resource.Amount
-	priority := func(x *item) int { return cib.Score(x.res.Meta.Get("priority")) }
+	own := 0
 	for _, x := range s.items {
+		own = max(own, x.priority())
 		if !x.role {
 			uses = append(uses, m.amounts(x.res.Utilization)...)
 		}
 	}
 	elem.Set("uses", formatAmounts(uses))
-	own := priority(slices.MaxFunc(s.items, func(a, b *item) int { return cmp.Compare(priority(a), priority(b)) }))
 	if len(uses) > 0 && own > 0 {
-		higher := map[int]bool{}
-		for _, x := range m.items {
-			if priority(x) > own {
-				higher[priority(x)] = true
-			}
-		}
-		elem.Set("priority", strconv.Itoa(len(higher)+1))
+		lower, _ := slices.BinarySearch(m.priorities, own)
+		elem.Set("priority", strconv.Itoa(len(m.priorities)-lower))
 	}
 }
 
 // domain returns the name of the failover domain of a service, or "" if it needs none. It adds the domain to list,
 // unless an equal one is there already.
 func (m *importer) domain(list *xmldoc.Element, s *service) string {
-	scores := s.scores()
+	scores := s.scores
 	// ranks has the different scores of the nodes that are not banned, the best first.
 	ranks := slices.DeleteFunc(slices.Clone(scores), func(score int) bool { return score < 0 })
 	restricted := len(ranks) < len(scores)
@@ -440,33 +481,43 @@ func (m *importer) domain(list *xmldoc.Element, s *service) string {
 			m.differs(s.items[0].res.Elem, "it moves to every better node, even where its stickiness kept it in place")
 		}
 	}
-	return addDomain(list, d)
+	return m.addDomain(list, d)
 }
 
 // addDomain adds the failover domain d to list unless an equal one is there, and returns the name to use.
-func addDomain(list, d *xmldoc.Element) string {
-	// All attributes but the first, which is the name, must be the same.
-	sameNode := func(a, b *xmldoc.Element) bool { return slices.Equal(a.Attrs, b.Attrs) }
-	for _, other := range list.Elements() {
-		if slices.Equal(other.Attrs[1:], d.Attrs[1:]) && slices.EqualFunc(other.Elements(), d.Elements(), sameNode) {
-			return other.Get("name")
+func (m *importer) addDomain(list, d *xmldoc.Element) string {
+	// All attributes but the first, which is the name, must be the same. No text of XML has a NUL.
+	var words []string
+	d.Walk(func(e *xmldoc.Element) {
+		for _, a := range e.Attrs {
+			words = append(words, a.Name, a.Value)
+		}
+	})
+	content := strings.Join(words[2:], "\x00")
+	if m.domains[content] == "" {
+		m.domains[content] = d.Get("name")
+		list.Append(d)
+	}
+	return m.domains[content]
+}
+
+// assignLocations gives each service the location constraints that name its items.
+func (m *importer) assignLocations() {
+	for i, l := range m.Locations {
+		for _, x := range m.named(l.Resource, l.Role == cib.Promoted, head) {
+			x.service.locations = append(x.service.locations, &m.Locations[i])
 		}
 	}
-	list.Append(d)
-	return d.Get("name")
 }
 
 // traceLocations records the location constraints that the failover domain of a service comes from. It reports those
 // that work differently for a promoted role.
 func (m *importer) traceLocations(s *service) {
-	for _, l := range m.Locations {
-		if slices.ContainsFunc(m.named(l.Resource, l.Role == cib.Promoted, head), s.has) {
-			s.comesFrom(l.Elem)
-			// subjects are the attributes in a rule that can change. Without any, the preference is for fixed nodes.
-			prefersNodes := l.Score > 0 && len(subjects(l.Rule)) == 0
-			if s.hasRole() && prefersNodes {
-				m.differs(l.Elem, afterScores)
-			}
+	for _, l := range s.locations {
+		s.comesFrom(l.Elem)
+		// subjects are the attributes in a rule that can change. Without any, the preference is for fixed nodes.
+		if s.hasRole() && l.Score > 0 && len(subjects(l.Rule)) == 0 {
+			m.differs(l.Elem, afterScores)
 		}
 	}
 }
