@@ -447,7 +447,7 @@ func (d *Document) pos(off int) Pos {
 
 // runesEvery is the distance in bytes between the entries of Document.runes. Without that index, each position in a
 // file of one long line would need a count of the characters from the beginning of the file.
-const runesEvery = 4096
+const runesEvery = 256
 
 // runesBefore returns how many characters begin before an offset.
 func (d *Document) runesBefore(off int) int {
