@@ -59,8 +59,9 @@ func (o FenceOptions) Get(name string) (value string) {
 			agent = a.Value
 		}
 	}
+	name = FenceOptionName(agent, name)
 	for _, a := range o {
-		if FenceOptionName(agent, a.Name) == FenceOptionName(agent, name) {
+		if FenceOptionName(agent, a.Name) == name {
 			value = a.Value
 		}
 	}

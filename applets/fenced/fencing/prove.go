@@ -103,8 +103,10 @@ func Fingerprint(c *config.Config, n *config.Node) uint64 {
 }
 
 func (all Proofs) find(id cluster.NodeID) *api.Proof {
-	if i := slices.IndexFunc(all, func(p api.Proof) bool { return p.Node == id }); i >= 0 {
-		return &all[i]
+	for i := range all { // slices.IndexFunc would copy each proof, and this runs for every node in each step.
+		if all[i].Node == id {
+			return &all[i]
+		}
 	}
 	return nil
 }

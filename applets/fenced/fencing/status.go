@@ -201,22 +201,26 @@ func (rr *reporter) History() []api.FenceOp {
 
 // knownNodes returns the IDs of all nodes of the configuration and of the state, sorted.
 func (rr *reporter) knownNodes() []cluster.NodeID {
-	ids := make([]cluster.NodeID, 0,
-		len(rr.cfg.Nodes)+len(rr.state.Members)+len(rr.state.Victims)+len(rr.state.Records))
-	for _, n := range rr.cfg.Nodes {
-		ids = append(ids, n.ID)
+	ids := make([]cluster.NodeID, 0, len(rr.cfg.Nodes))
+	add := func(id cluster.NodeID) {
+		if !slices.Contains(ids, id) {
+			ids = append(ids, id)
+		}
 	}
-	for _, m := range rr.state.Members {
-		ids = append(ids, m.Node)
+	for i := range rr.cfg.Nodes {
+		add(rr.cfg.Nodes[i].ID)
 	}
-	for _, v := range rr.state.Victims {
-		ids = append(ids, v.Node)
+	for i := range rr.state.Members {
+		add(rr.state.Members[i].Node)
 	}
-	for _, r := range rr.state.Records {
-		ids = append(ids, r.Node)
+	for i := range rr.state.Victims {
+		add(rr.state.Victims[i].Node)
+	}
+	for i := range rr.state.Records {
+		add(rr.state.Records[i].Node)
 	}
 	slices.Sort(ids)
-	return slices.Compact(ids)
+	return ids
 }
 
 func (rr *reporter) visibleStatus() visibleStatus {

@@ -136,7 +136,11 @@ func (s *state) applyPresent(self *member, c presentMsg) {
 // responsiveMembers returns the members that a change waits for, and among which it chooses the master. If all are
 // marked, it returns all.
 func (s *state) responsiveMembers() []member {
-	some := slices.DeleteFunc(slices.Clone(s.Members), func(m member) bool { return m.Unresponsive })
+	marked := func(m member) bool { return m.Unresponsive }
+	if !slices.ContainsFunc(s.Members, marked) {
+		return s.Members // That is the rule, and each step of a change asks.
+	}
+	some := slices.DeleteFunc(slices.Clone(s.Members), marked)
 	if len(some) == 0 {
 		return s.Members
 	}
