@@ -84,8 +84,6 @@ type Sim struct {
 	seq      uint64           // of the newest ring
 	instance uint32           // of the newest group member; it stands in for a process ID
 	expected int              // votes
-	// partitionOf gives each node the part of the network it is in.
-	partitionOf map[cluster.NodeID]int
 }
 
 // node is a machine with its engine.
@@ -97,6 +95,7 @@ type node struct {
 	bootCount int // how often it was started
 	up        bool
 	frozen    bool
+	partition int // the part of the network that it is in
 	ring      *ring
 	next      int // index into ring.log of what is to be delivered
 	// These are the times of the last call that was scheduled of orderNext, of deliverNext, and of the watches. The
@@ -132,7 +131,10 @@ type device struct {
 type ring struct {
 	id      cluster.RingID
 	members []cluster.NodeID
-	log     []entry
+	// nodes are those of members. arrivals has, for each of them, what all its deliveries call.
+	nodes    []*node
+	arrivals []func()
+	log      []entry
 	// timeoutAt is when silent members are dropped, with Config.FullTimeout. It is 0 while none is silent.
 	timeoutAt time.Duration
 }
@@ -142,7 +144,7 @@ type ring struct {
 type entry struct {
 	group   string
 	from    cluster.Member
-	payload []byte
+	message cluster.Event  // nil for a change
 	change  cluster.Reason // 0 for a message
 }
 
@@ -188,10 +190,7 @@ func New(cfg Config) *Sim {
 	if cfg.DeviceTimeout <= 0 {
 		cfg.DeviceTimeout = 10 * time.Second
 	}
-	s := &Sim{
-		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573)), // The second half of the seed is arbitrary.
-		partitionOf: map[cluster.NodeID]int{},
-	}
+	s := &Sim{cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0x636c7573))} // The second half of the seed is arbitrary.
 	for _, c := range cfg.Nodes {
 		n := &node{sim: s, id: c.ID, name: c.Name, votes: max(c.Votes, 1)}
 		s.nodes = append(s.nodes, n)
@@ -227,6 +226,7 @@ type event struct {
 	at     time.Duration
 	serial uint64
 	do     func()
+	on     *node // While this node is frozen, do waits in its backlog. It may be nil.
 }
 
 func (e event) before(o event) bool {
@@ -266,9 +266,11 @@ func (q *events) pop() event {
 }
 
 // At calls do at a time; a time that is past means now.
-func (s *Sim) At(at time.Duration, do func()) {
+func (s *Sim) At(at time.Duration, do func()) { s.schedule(at, nil, do) }
+
+func (s *Sim) schedule(at time.Duration, on *node, do func()) {
 	s.serial++
-	s.queue.push(event{max(at, s.now), s.serial, do})
+	s.queue.push(event{max(at, s.now), s.serial, do, on})
 }
 
 // After calls do after d.
@@ -281,7 +283,11 @@ func (s *Sim) Step() bool {
 	}
 	e := s.queue.pop()
 	s.now = e.at
-	e.do()
+	if e.on != nil && e.on.frozen {
+		e.on.backlog = append(e.on.backlog, e.do)
+	} else {
+		e.do()
+	}
 	return true
 }
 
@@ -318,7 +324,7 @@ func (s *Sim) Start(id cluster.NodeID) {
 		return
 	}
 	*n = node{sim: s, id: n.id, name: n.name, votes: n.votes, bootCount: n.bootCount + 1, up: true,
-		groups: map[string][]cluster.Member{},
+		partition: n.partition, groups: map[string][]cluster.Member{},
 		joined: map[cluster.NodeID]time.Duration{id: s.now}, incarnations: map[cluster.NodeID]uint64{},
 		linksUpAt: s.now + s.cfg.Delay + s.cfg.LinkUp, waiting: s.cfg.TwoNode}
 	n.ring = s.newRing([]cluster.NodeID{id})
@@ -442,21 +448,28 @@ func (s *Sim) Frozen(id cluster.NodeID) bool { return s.node(id).frozen }
 func (s *Sim) Partition(parts ...[]cluster.NodeID) {
 	works := func(id cluster.NodeID) bool { return s.node(id).up && !s.broken(s.node(id).ring) }
 	stalled := slices.DeleteFunc(slices.Clone(s.ids), works)
-	clear(s.partitionOf)
-	for i, p := range parts {
-		for _, id := range p {
-			s.partitionOf[id] = i + 1
-		}
-	}
+	s.split(parts)
 	if slices.ContainsFunc(stalled, works) {
 		s.resume()
 	}
 	s.detect()
 }
 
+// split gives each node the number of the list that names it, from 1, or else 0.
+func (s *Sim) split(parts [][]cluster.NodeID) {
+	for _, n := range s.nodes {
+		n.partition = 0
+		for i, p := range parts {
+			if slices.Contains(p, n.id) {
+				n.partition = i + 1
+			}
+		}
+	}
+}
+
 // Heal ends all partitions.
 func (s *Sim) Heal() {
-	clear(s.partitionOf)
+	s.split(nil)
 	s.resume()
 }
 
@@ -505,7 +518,7 @@ func (s *Sim) detect() {
 // Hears reports whether the engine of another node answers a node's heartbeats.
 func (s *Sim) Hears(id, other cluster.NodeID) bool {
 	n := s.node(other)
-	return n.up && !n.frozen && s.partitionOf[id] == s.partitionOf[other]
+	return n.up && !n.frozen && s.node(id).partition == n.partition
 }
 
 // partitions are the nodes that can talk to each other at the moment, each list
@@ -522,10 +535,10 @@ func (s *Sim) partitions() [][]cluster.NodeID {
 			out = append(out, []cluster.NodeID{id})
 			continue
 		}
-		i, seen := byTag[s.partitionOf[id]]
+		i, seen := byTag[n.partition]
 		if !seen {
 			i = len(out)
-			byTag[s.partitionOf[id]] = i
+			byTag[n.partition] = i
 			out = append(out, nil)
 		}
 		out[i] = append(out[i], id)
@@ -535,11 +548,8 @@ func (s *Sim) partitions() [][]cluster.NodeID {
 
 // broken reports whether the token of a ring fails to come round.
 func (s *Sim) broken(r *ring) bool {
-	for _, id := range r.members {
-		if n := s.node(id); n.ring != r || n.frozen {
-			return true
-		}
-		if s.partitionOf[id] != s.partitionOf[r.members[0]] {
+	for _, n := range r.nodes {
+		if n.ring != r || n.frozen || n.partition != r.nodes[0].partition {
 			return true
 		}
 	}
@@ -548,7 +558,13 @@ func (s *Sim) broken(r *ring) bool {
 
 func (s *Sim) newRing(members []cluster.NodeID) *ring {
 	s.seq += 4 // as corosync counts
-	return &ring{id: cluster.RingID{Node: members[0], Seq: s.seq}, members: members}
+	r := &ring{id: cluster.RingID{Node: members[0], Seq: s.seq}, members: members}
+	for _, id := range members {
+		n := s.node(id)
+		r.nodes = append(r.nodes, n)
+		r.arrivals = append(r.arrivals, func() { n.arrive(r) })
+	}
+	return r
 }
 
 // reform gives each part of the network its ring.
@@ -644,20 +660,21 @@ func (s *Sim) flush(r *ring, together []*node) (resend []entry) {
 // order puts an entry into the agreed order and on its way.
 func (r *ring) order(s *Sim, e entry) {
 	r.log = append(r.log, e)
-	for _, id := range r.members {
-		n := s.node(id)
+	for i, n := range r.nodes {
 		n.lastDeliveryAt = max(n.lastDeliveryAt, s.now+s.delay())
-		n.runAt(n.lastDeliveryAt, func() {
-			if n.ring != r || n.next >= len(r.log) {
-				return
-			}
-			// What is under way when the token is lost arrives or not;
-			// the rest is settled when the next ring forms.
-			lost := s.broken(r) && s.rng.IntN(2) == 0
-			if !lost {
-				n.deliverNext()
-			}
-		})
+		n.runAt(n.lastDeliveryAt, r.arrivals[i])
+	}
+}
+
+// arrive delivers the next entry of r, if the node is still in that ring. What is under way when the token is lost
+// arrives or not; the rest is settled when the next ring forms.
+func (n *node) arrive(r *ring) {
+	if n.ring != r || n.next >= len(r.log) {
+		return
+	}
+	lost := n.sim.broken(r) && n.sim.rng.IntN(2) == 0
+	if !lost {
+		n.deliverNext()
 	}
 }
 
@@ -668,17 +685,8 @@ func (s *Sim) Delivered() bool {
 	})
 }
 
-// runAt calls run at a time.
-func (n *node) runAt(at time.Duration, do func()) { n.sim.At(at, func() { n.run(do) }) }
-
-// run does something on a node now, or when it is thawed.
-func (n *node) run(do func()) {
-	if n.frozen {
-		n.backlog = append(n.backlog, do)
-		return
-	}
-	do()
-}
+// runAt does something on a node at a time, or when it is thawed after that.
+func (n *node) runAt(at time.Duration, do func()) { n.sim.schedule(at, n, do) }
 
 // post puts an entry on the way to the ring.
 func (n *node) post(e entry) {
@@ -712,8 +720,8 @@ func (n *node) sendPending() {
 	}
 }
 
-// localMembers are this node's processes in a group.
-func (n *node) localMembers(name string) (all []*group) {
+// appendLocalMembers appends this node's processes in a group to all.
+func (n *node) appendLocalMembers(all []*group, name string) []*group {
 	for _, e := range n.engines {
 		for _, g := range e.groups {
 			if g.name == name && !g.gone {
@@ -734,9 +742,10 @@ func (n *node) deliverNext() {
 		if at < 0 {
 			return // left meanwhile
 		}
-		for _, g := range n.localMembers(e.group) {
+		var room [1]*group // There is one as a rule, which then needs no allocation.
+		for _, g := range n.appendLocalMembers(room[:0], e.group) {
 			if g.joined {
-				g.deliver(cluster.Message{Group: e.group, From: e.from, Payload: e.payload})
+				g.deliver(e.message)
 			}
 		}
 		return
@@ -755,7 +764,7 @@ func (n *node) deliverNext() {
 	} else {
 		v.Left = change
 	}
-	for _, g := range n.localMembers(e.group) {
+	for _, g := range n.appendLocalMembers(nil, e.group) {
 		g.joined = g.joined || g.self == e.from
 		if g.joined {
 			if g.self == e.from && e.change != cluster.Joined {
@@ -817,7 +826,7 @@ func (n *node) deliverViews(
 			came = append(came, cluster.Change{Member: m, Reason: cluster.Merged})
 		}
 	}
-	for _, g := range n.localMembers(name) {
+	for _, g := range n.appendLocalMembers(nil, name) {
 		if g.joined && len(left) > 0 {
 			g.deliver(cluster.View{
 				Group: name, Ring: id, Members: slices.Clone(stay), Left: left, Transitional: len(came) > 0,
@@ -1021,7 +1030,8 @@ func (g *group) Send(payload []byte) error {
 	if sent := g.e.n.sim.cfg.Sent; sent != nil {
 		sent(g.name)
 	}
-	g.e.n.post(entry{group: g.name, from: g.self, payload: payload})
+	message := cluster.Message{Group: g.name, From: g.self, Payload: payload}
+	g.e.n.post(entry{group: g.name, from: g.self, message: message})
 	return nil
 }
 
@@ -1061,6 +1071,7 @@ func (e *engine) Status(context.Context) (cluster.Status, error) {
 		Engine: "clustersim", Cluster: "simulated", Local: n.id, Ring: n.ring.id, Quorate: n.quorate,
 		TwoNode:  s.cfg.TwoNode,
 		Expected: s.expected, Total: n.totalVotes(), Needed: n.quorumVotes(), DeviceName: n.device.name,
+		Nodes: make([]cluster.NodeStatus, 0, len(s.ids)),
 	}
 	if n.device.alive {
 		st.DeviceVotes = s.cfg.DeviceVotes
