@@ -45,6 +45,8 @@ type Core struct {
 	readiness   *readinessTracker
 	inspector   *inspector
 	validator   *validator
+
+	changed changedRecords // since the last call of CheckChangedRecords
 }
 
 // New returns the core of a process that is about to join the group.
@@ -53,6 +55,7 @@ func New(opt Options) *Core {
 		opt.Pause = DefaultPause
 	}
 	opt.Newest = cmp.Or(opt.Newest, state.Version)
+	opt.SharedDecisions = cmp.Or(opt.SharedDecisions, state.MaxHistory)
 	c := &Core{node: &node{link: newLink(opt)}}
 	c.addParts()
 	// The settings were read from the disk, so they are both in force and saved.
@@ -209,8 +212,9 @@ func (c *Core) Wake(checks bool) (time.Time, bool) {
 	c.successors.nextDue(&next)
 	c.housekeeper.nextDue(&next)
 	c.validator.nextDue(&next)
-	for _, l := range c.services.locals {
-		l.nextDue(&next, c.now, checks)
+	c.jobs.nextDue(&next)
+	if checks {
+		c.services.nextCheck(&next)
 	}
 	return next.at, next.found
 }

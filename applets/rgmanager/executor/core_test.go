@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/haobox/haobox/applets/rgmanager/record"
+	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/cluster"
 	"github.com/haobox/haobox/platform"
 )
@@ -22,8 +24,9 @@ func TestCore_Wake(t *testing.T) {
 		until    change = func(c *Core, _ *localService, at time.Time) {
 			c.pause.until, c.successors.reviewAt = at, at
 		}
-		repeat change = func(_ *Core, l *localService, at time.Time) {
+		repeat change = func(c *Core, l *localService, at time.Time) {
 			l.job = &job{runs: []*run{{}, {retries: retries{retryAt: at}}}}
+			c.jobs.watchTime(l.job)
 		}
 	)
 	for _, tc := range []struct {
@@ -43,7 +46,8 @@ func TestCore_Wake(t *testing.T) {
 		{"an agent is repeated", false, []change{repeat}, soon},
 		{"a look",
 			false, []change{func(c *Core, l *localService, _ time.Time) {
-				l.job, l.probeStartedAt = &job{purpose: forProbe}, c.now
+				l.job, l.probeStartedAt = &job{service: l, purpose: forProbe}, c.now
+				c.jobs.watchTime(l.job)
 			}},
 			ProbeLimit},
 		{"an emergency", false, []change{func(c *Core, _ *localService, _ time.Time) { c.stopper.begin("test") }},
@@ -87,6 +91,32 @@ func TestCore_Wake(t *testing.T) {
 		if at, found := p.Wake(tc.checks); found != (tc.want != never) || found && at.Sub(p.now) != tc.want {
 			t.Errorf("%s: %v in %v, want %v", tc.name, found, at.Sub(p.now), tc.want)
 		}
+	}
+}
+
+// TestCore_WakeForJobs: Wake finds the jobs that have a time by itself, and forgets them at their end.
+func TestCore_WakeForJobs(t *testing.T) {
+	t.Parallel()
+	_, p, l, _ := owner(t, webWithScripts)
+	p.successors.needsReview, l.probeStartedAt = false, p.now
+	endAgent := func(unknown bool) { p.jobs.runEnded(AgentEnded{ID: l.job.runs[0].id, Unknown: unknown}) }
+	l.Tree().All((*resource.Node).Recheck)
+	p.jobs.begin(l, resource.Status, forProbe, record.NoTask, "")
+	if at, _ := p.Wake(false); at.Sub(p.now) != ProbeLimit {
+		t.Errorf("a probe: in %v", at.Sub(p.now))
+	}
+	for l.job != nil {
+		endAgent(false)
+	}
+	if at, found := p.Wake(false); found {
+		t.Errorf("after the probe: in %v", at.Sub(p.now))
+	}
+	p.jobs.begin(l, resource.Stop, forInit, record.NoTask, "")
+	for !l.job.repeating() { // An optional action is not repeated.
+		endAgent(true)
+	}
+	if at, _ := p.Wake(false); at.Sub(p.now) != repeatPause {
+		t.Errorf("a repeated agent: in %v", at.Sub(p.now))
 	}
 }
 

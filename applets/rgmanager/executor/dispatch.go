@@ -26,7 +26,7 @@ type replicaAdapter struct{ c *Core }
 // Apply applies a message of the group to the state, and tells the parts what has changed.
 func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	c := m.c
-	c.st.ClockOffset = c.clockOffset()
+	c.st.ClockOffset, c.st.Decoded = c.clockOffset(), c.opt.Decoded
 	msg, err := c.st.Apply(from, c.engine.view, b)
 	if err != nil {
 		c.logBadMessage(from, err)
@@ -46,6 +46,7 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 			return // A cluster at rest must not look at every service.
 		}
 	}
+	c.changed.noteAffected(effects)
 	c.compareSoon() // The state may have changed, so the members should compare their checksums.
 	c.inspector.noteHandover(from, msg, effects.Changes)
 	c.takeEffects(effects)
@@ -57,6 +58,9 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	case state.ValidateMsg, state.ValidatedMsg, state.ConfirmInactiveMsg, state.ConfirmInactiveReplyMsg:
 		c.validator.receive(from, msg)
 	}
+	if leadsToMove(msg) { // A move changes appointments, and a new partner must not be taken for a known one.
+		c.agenda.partners, c.agenda.successors = true, true
+	}
 	c.successors.stateChanged()
 	c.checks.noteAffected(effects)
 	c.services.noteAffected(effects)
@@ -65,7 +69,21 @@ func (m replicaAdapter) Apply(from cluster.Member, b []byte) {
 	}
 }
 
-func (m replicaAdapter) Snapshot() []byte { return m.c.st.SnapshotAt(m.c.clusterNow()) }
+// leadsToMove reports whether a message validates the next node of a service, or asks for its failback.
+func leadsToMove(m state.Message) bool {
+	switch m := m.(type) {
+	case state.ValidateMsg, state.ValidatedMsg:
+		return true
+	case state.RequestMsg:
+		_, isFailback := m.Request.(state.Failback)
+		return isFailback
+	}
+	return false
+}
+
+func (m replicaAdapter) Snapshot() []byte {
+	return m.c.st.SnapshotAt(m.c.clusterNow(), m.c.opt.SharedDecisions)
+}
 
 // Restore replaces the state with a snapshot of another member's. replaced is as for replaceState. If the snapshot
 // cannot be decoded, Restore sets group.refused, which makes this process leave the group.
@@ -102,7 +120,7 @@ func (m replicaAdapter) Refused() (command []byte) {
 // without this node. Then this node has to join again, and so does one that had joined under the old state. Its
 // clients are told to repeat their requests.
 func (c *Core) replaceState(st *state.State, replaced bool) {
-	c.agenda.all = true
+	c.agenda.all, c.changed.all = true, true
 	c.checks.forgetAll()
 	c.group.knowsServices = false
 	old := c.st

@@ -43,6 +43,11 @@ type Options struct {
 	// Awake, in a simulation, says that the node was not paused since it was last
 	// asked. Then no Ticks are needed but those that Wake asks for.
 	Awake func() bool
+	// Decoded, in a simulation, is shared by all members, so that a message is not decoded by each of them.
+	Decoded *state.DecodeCache
+	// SharedDecisions is how many decisions of the history this member hands to one that joins. 0 means
+	// state.MaxHistory. A simulation, in which nobody reads them, sets state.MinHistory.
+	SharedDecisions int
 	// Debug logs what rgmanager logs at its debug level, too.
 	Debug bool
 	// Newest is the newest version of the protocol that the core offers. 0 means state.Version; tests of rolling

@@ -119,6 +119,8 @@ type jobRunner struct {
 
 	running map[uint64]*run // The key is the ID of the agent's run.
 	held    []*job          // They wait for the permission to run their next agent.
+	// timed are the jobs that may need a step at a certain time: the probes, and those that have repeated an agent.
+	timed []*job
 	// onResult hands the result of a job to the part that has begun it.
 	onResult func(*job, resource.Result)
 }
@@ -131,10 +133,34 @@ func (jr *jobRunner) hold(j *job) {
 	}
 }
 
+// watchTime makes nextDue look at a job until it ends.
+func (jr *jobRunner) watchTime(j *job) {
+	if !slices.Contains(jr.timed, j) {
+		jr.timed = append(jr.timed, j)
+	}
+}
+
+// nextDue adds the times at which agents are repeated, and at which probes have taken too long.
+func (jr *jobRunner) nextDue(next *earliest) {
+	for _, j := range jr.timed {
+		for _, r := range j.runs {
+			if r.id == 0 && r.retryAt.After(jr.now) { // A call has no id while it waits.
+				next.add(r.retryAt)
+			}
+		}
+		if j.purpose == forProbe {
+			next.add(j.service.probeStartedAt.Add(ProbeLimit))
+		}
+	}
+}
+
 // begin starts a job on a service that has none. target is the name of the node for a migration, and otherwise "".
 func (jr *jobRunner) begin(l *localService, op resource.Op, why purpose, t record.Task, target string) {
 	j := &job{service: l, op: op, purpose: why, task: t, epoch: l.Epoch(), beganAt: jr.now}
 	l.job = j
+	if why == forProbe {
+		jr.watchTime(j)
+	}
 	if l.Tree() == nil {
 		// This node's configuration lacks the service, so there is no agent to run.
 		const success resource.Result = 0
@@ -397,7 +423,7 @@ func (jr *jobRunner) closeIfIdle(j *job) {
 // about what may be running is saved.
 func (jr *jobRunner) jobDone(j *job, res resource.Result) {
 	l := j.service
-	l.job = nil
+	l.job, jr.timed = nil, remove(jr.timed, j)
 	l.EndJob()
 	// Only a check that passes ends a grace period. If that were the first regular one, a server that is ready at once
 	// and then hangs would be excused.

@@ -77,13 +77,16 @@ type receivedHeartbeat struct {
 func (ls *leases) sendHeartbeat() {
 	// agenda.all says that this step looks at every service. The resignation of a successor does not set it, so the
 	// partners are also looked up before each heartbeat.
-	if ls.agenda.all || ls.heartbeatDue() {
-		ls.findPartners()
-	}
-	if ls.heartbeatDue() {
-		ls.broadcast(ls.nextHeartbeat())
-	}
 	next := ls.nextHeartbeatAt()
+	if ls.agenda.all || ls.agenda.partners || ls.heartbeatDue(next) {
+		ls.agenda.partners = false
+		ls.findPartners()
+		next = ls.nextHeartbeatAt()
+	}
+	if ls.heartbeatDue(next) {
+		ls.broadcast(ls.nextHeartbeat())
+		next = ls.nextHeartbeatAt()
+	}
 	// The regular Ticks are too coarse for a round that other daemons share.
 	needsTimer := next.at.After(ls.now) && !next.at.Equal(ls.wakeAt)
 	if needsTimer && !ls.inFlight[subjectHeartbeat] {
@@ -115,12 +118,9 @@ func (ls *leases) findPartners() {
 	}
 }
 
-func (ls *leases) heartbeatDue() bool {
-	next := ls.nextHeartbeatAt()
-	if !next.found || ls.inFlight[subjectHeartbeat] {
-		return false
-	}
-	return !ls.now.Before(next.at)
+// heartbeatDue reports whether a heartbeat has to be sent now. next is the result of nextHeartbeatAt.
+func (ls *leases) heartbeatDue(next earliest) bool {
+	return next.found && !ls.now.Before(next.at) && !ls.inFlight[subjectHeartbeat]
 }
 
 // nextHeartbeatAt returns when this node has to ask or to answer. It answers all its successors with one heartbeat, so
@@ -132,15 +132,19 @@ func (ls *leases) nextHeartbeatAt() (next earliest) {
 	if len(ls.appointers) > 0 {
 		next.add(ls.round.Next(heartbeatEvery))
 	}
+	var asked earliest
 	var patience time.Duration
-	awaited := func(id cluster.NodeID) bool { return ls.now.Sub(ls.received[id].at) > cluster.RoundGrace }
-	if slices.ContainsFunc(ls.successors, awaited) {
-		patience = cluster.RoundGrace
-	}
 	for _, id := range ls.successors {
-		if at := ls.received[id].askedAt; !at.IsZero() {
-			next.add(at.Add(patience))
+		last := ls.received[id]
+		if ls.now.Sub(last.at) > cluster.RoundGrace {
+			patience = cluster.RoundGrace
 		}
+		if !last.askedAt.IsZero() {
+			asked.add(last.askedAt)
+		}
+	}
+	if asked.found {
+		next.add(asked.at.Add(patience))
 	}
 	return next
 }

@@ -276,7 +276,7 @@ func TestLease_OwnerWaitsForTheOtherSuccessor(t *testing.T) {
 	owner.now = owner.now.Add(time.Second)
 	for _, id := range []cluster.NodeID{2, 3} {
 		owner.leases.takeHeartbeat(r.proc(id).self, state.HeartbeatMsg{Mark: 1})
-		if due := owner.leases.heartbeatDue(); due != (id == 3) {
+		if due := owner.leases.heartbeatDue(owner.leases.nextHeartbeatAt()); due != (id == 3) {
 			t.Errorf("after node %d has asked, the answer is due: %t", id, due)
 		}
 	}

@@ -162,23 +162,13 @@ func (tb *serviceTable) insertSave() {
 	}
 }
 
-// nextDue adds the times at which the service needs attention to next. Status checks count only if checks is true.
-func (l *localService) nextDue(next *earliest, now time.Time, checks bool) {
-	idle := l.Started() && l.job == nil
-	wantsCheck := checks && !l.CheckDueAt().IsZero()
-	if idle && wantsCheck {
-		next.add(l.CheckDueAt())
-	}
-	if l.job == nil {
-		return
-	}
-	for _, r := range l.job.runs {
-		if r.id == 0 && r.retryAt.After(now) { // A call has no id while it waits.
-			next.add(r.retryAt)
+// nextCheck adds the times of the status checks to next.
+func (tb *serviceTable) nextCheck(next *earliest) {
+	for _, l := range tb.all() {
+		idle := l.Started() && l.job == nil
+		if idle && !l.CheckDueAt().IsZero() {
+			next.add(l.CheckDueAt())
 		}
-	}
-	if l.job.purpose == forProbe {
-		next.add(l.probeStartedAt.Add(ProbeLimit))
 	}
 }
 

@@ -69,17 +69,18 @@ func (lk *link) stateHasView() bool {
 	if me == nil || me.Quorate != lk.quorate() {
 		return false
 	}
-	for _, n := range lk.st.Nodes {
-		if n.Member != view.Has(n.Process()) {
-			return false
-		}
-	}
 	for _, m := range view.Members {
-		if n := lk.st.Node(m.Node); n == nil || n.Instance != m.Instance {
+		if n := lk.st.Node(m.Node); n == nil || !n.Member || n.Instance != m.Instance {
 			return false
 		}
 	}
-	return lk.st.Ring == view.Ring.Seq
+	members := 0
+	for _, n := range lk.st.Nodes {
+		if n.Member {
+			members++
+		}
+	}
+	return members == len(view.Members) && lk.st.Ring == view.Ring.Seq
 }
 
 // obsolete reports whether a node that was off has come back since. A report from a

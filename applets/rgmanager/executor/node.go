@@ -89,6 +89,7 @@ type agenda struct {
 	dueAt      time.Time       // when to look at every service again
 	touched    []*localService // look at these in this step
 	successors bool            // look for successors that must resign or be dismissed in this step
+	partners   bool            // look up with which nodes this one has leases in this step
 	allowed    bool            // this node was allowed to work in the last step
 }
 

@@ -92,6 +92,7 @@ func (jr *jobRunner) repeat(r *run) bool {
 	r.retryAt = jr.now.Add(min(repeatPause<<min(r.unknownCount, 4), repeatPauseMax))
 	r.unknownCount++
 	jr.hold(j) // A later step issues the run again.
+	jr.watchTime(j)
 	return true
 }
 

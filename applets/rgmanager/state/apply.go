@@ -76,7 +76,7 @@ func (s *State) dispatch(m Message, view cluster.View) {
 			s.reply(from, Reply{Result: api.ResultAgain, Reason: why})
 			return
 		}
-		s.isolateStop(m.Request)
+		s.isolateRequest(m.Request)
 		s.requests.request(from, m.Request)
 	case LeavingMsg:
 		s.membership.applyLeaving()
@@ -88,7 +88,7 @@ func (s *State) dispatch(m Message, view cluster.View) {
 		s.membership.applyPing(view)
 	case SuccessorMsg:
 		s.Successors.applySuccessor(m)
-	case HeartbeatMsg, ClockMsg:
+	case HeartbeatMsg, ClockMsg, ValidateMsg:
 		s.out.NoneAffected = true
 	case ValidatedMsg:
 		s.applyValidated(m)
@@ -190,6 +190,7 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 
 // applyValidated records in the history why a node has refused a service.
 func (s *State) applyValidated(m ValidatedMsg) {
+	s.out.NoneAffected = true
 	if r := s.Records[m.Service]; r != nil && !m.OK {
 		s.because(api.CauseProbed, "the next node was checked before the move")
 		s.addDecision(Decision{
@@ -303,14 +304,17 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	}
 }
 
-// isolateStop keeps settle from looking at all services if a request stops one that is isolated. A stop of the cluster
-// sends one such request for each service.
-func (s *State) isolateStop(q Request) {
-	stop, isStop := q.(Stop)
-	if !isStop {
-		return
+// isolateRequest keeps settle from looking at all services if a request stops or fails back one that is isolated. A
+// stop of the cluster sends one such request for each service, and so does the return of a node for each of its own.
+func (s *State) isolateRequest(q Request) {
+	var r *Record
+	switch q := q.(type) {
+	case Stop:
+		r = s.Records[q.Service]
+	case Failback:
+		r = s.Records[q.Service]
 	}
-	if r := s.Records[stop.Service]; r != nil && s.isolated(r) {
+	if r != nil && s.isolated(r) {
 		s.out.SoleAffected = r
 	}
 }

@@ -98,6 +98,7 @@ func TestApply_Validated(t *testing.T) {
 func TestApply_WhoIsAffected(t *testing.T) {
 	held, ping := reports(ReportHeld, ReportMsg{}), sends(3, PingMsg{})
 	stop := func(w *world) { w.ask("stop", 0) }
+	failback := func(w *world) { w.request(Failback{Service: "service:web", Node: 2}) }
 	type affected struct {
 		none, sole bool
 		resigned   names
@@ -119,6 +120,10 @@ func TestApply_WhoIsAffected(t *testing.T) {
 		{"of a service that another one needs", story(another("app", 2, needsWeb), stop), all},
 		{"a stop of no service", func(w *world) { w.request(Stop{Service: "service:none"}) }, all},
 		{"a move", func(w *world) { w.ask("relocate", 2) }, all},
+		{"a failback", failback, onlyWeb},
+		{"of a service that another one names", story(another("app", 1, requires(beside("web"))), failback), all},
+		{"a validation", sends(1, ValidateMsg{Service: "service:web"}), affected{none: true}},
+		{"its answer", sends(2, ValidatedMsg{Service: "service:web"}), affected{none: true}},
 		{"a heartbeat", sends(3, HeartbeatMsg{}), affected{none: true}},
 		{"a successor resigns", story(successorIs(2), sends(2, successorMsgFor(OpResign, 0))),
 			affected{none: true, resigned: names{"web"}}},

@@ -71,7 +71,7 @@ func TestSnapshot_AllFields(t *testing.T) {
 			"State.newest", "Store.ClockOffset", "Journal.onUpdate", "Attributes.observe", "eventScripts.serve",
 			// These are derived from the rest, or only save work.
 			"State.settled", "Store.index", "Store.relations", "Store.order", "Store.loads",
-			"Record.policyIndex", "Journal.changesSeen", "Journal.dirty",
+			"Record.policyIndex", "Journal.changesSeen", "Journal.dirty", "State.Decoded",
 			// These describe the message that is being applied.
 			"Store.now", "Store.viewPending", "Journal.from", "Journal.cause", "Journal.agentError", "Journal.out",
 			"eventScripts.inTrigger",

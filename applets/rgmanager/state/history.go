@@ -11,6 +11,10 @@ import (
 // MaxHistory is how many decisions the state keeps. Our choice; the history on disk has the older ones.
 const MaxHistory = 2000
 
+// MinHistory is how many recent decisions are searched for one that a new decision would only repeat. Members that
+// have at least these number all later decisions alike.
+const MinHistory = 64
+
 // Decision is one decision about a service, with its inputs. Decisions are replicated, and the last MaxHistory are
 // kept. They are for people: no other decision depends on them, and the checksum leaves them out.
 type Decision struct {
@@ -96,8 +100,7 @@ func (j *Journal) addDecision(d Decision) {
 
 // repeatsLastDecision reports whether the last decision about the same service has the same states and reason as d.
 func (j *Journal) repeatsLastDecision(d *Decision) bool {
-	const lookBack = 64 // how many recent decisions are searched for the last one about the service
-	for i := len(j.history) - 1; i >= 0 && i >= len(j.history)-lookBack; i-- {
+	for i := len(j.history) - 1; i >= 0 && i >= len(j.history)-MinHistory; i-- {
 		last := &j.history[i]
 		if last.Service == d.Service {
 			return last.From == d.From && last.To == d.To && last.Why == d.Why

@@ -43,9 +43,10 @@ func (s *State) snapshot() *snapshot {
 func (s *State) Snapshot() []byte { return s.encode(s.snapshot()) }
 
 // SnapshotAt is Snapshot for another member. It adds now, the cluster time in Unix seconds, which that member adopts.
-func (s *State) SnapshotAt(now int64) []byte {
+// Of the history it has at most the given number of decisions, the newest ones.
+func (s *State) SnapshotAt(now int64, decisions int) []byte {
 	x := s.snapshot()
-	x.At = now
+	x.At, x.History = now, x.History[max(0, len(x.History)-decisions):]
 	return s.encode(x)
 }
 

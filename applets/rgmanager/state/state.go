@@ -33,6 +33,9 @@ type State struct {
 	membership *membership
 	requests   *requests
 
+	// Decoded, in a simulation, has messages that other members have decoded already. It is not replicated.
+	Decoded *DecodeCache
+
 	// newest is the newest version of the protocol that this process knows. It is not replicated.
 	newest uint8
 	// settled says that settle, which carries out the consequences of a message, has left nothing to do. The flag only

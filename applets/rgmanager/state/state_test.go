@@ -80,7 +80,7 @@ func TestSnapshot_Sum(t *testing.T) {
 
 func TestSnapshot_CarriesTheClusterTime(t *testing.T) {
 	t.Parallel()
-	st, err := Restore(newWorld(t).st.SnapshotAt(1234), Version)
+	st, err := Restore(newWorld(t).st.SnapshotAt(1234, MaxHistory), Version)
 	if err != nil {
 		t.Fatal(err)
 	}

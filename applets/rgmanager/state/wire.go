@@ -88,11 +88,15 @@ func (s *State) Decode(b []byte) (Message, Stamp, error) {
 	if len(body) == 0 || int(body[0]) >= len(messageTypes) {
 		return nil, Stamp{}, fmt.Errorf("an unknown type: %w", ErrMessage)
 	}
+	if e, found := s.Decoded.get(b); found {
+		return e.Message, Stamp{version, e.At}, nil
+	}
 	// The codec learns the type of the message from the empty one that is in the envelope already.
 	e := envelope{Message: reflect.New(reflect.TypeOf(messageTypes[body[0]])).Interface().(Message)}
 	if err := messageCodec().Decode(body[1:], version, &e); err != nil {
 		return nil, Stamp{}, fmt.Errorf("%w: %w", err, ErrMessage)
 	}
+	s.Decoded.put(b, e)
 	return e.Message, Stamp{version, e.At}, nil
 }
 
