@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -23,7 +22,6 @@ import (
 	"github.com/haobox/haobox/internal/util/exit"
 	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/proc"
 )
 
 // exitViolated is the exit status if the simulated cluster has violated a safety rule.
@@ -89,9 +87,9 @@ func (t tool) runSimulation(c *cli.Context) error {
 	if c.IsSet("seed") {
 		seeds.From, seeds.Count = c.Uint64("seed"), 1
 	}
-	bar := newBar(t.env.Stderr, seeds.Count)
-	report, lastRun := seeds.RunAll(c.Context, bar.show)
-	bar.end()
+	progress := newProgress(t.env)
+	report, lastRun := seeds.RunAll(c.Context, progress.show)
+	progress.end()
 	if c.Context.Err() != nil {
 		lastRun = nil // After an interruption, there is neither a timeline nor a diagram.
 	}
@@ -230,37 +228,4 @@ func draw(file string, conf *config.Config, r *sim.Result) error {
 		return err
 	}
 	return errors.Join(r.SVG(f, names), f.Close())
-}
-
-// progressBar is a progress bar on a terminal; on anything else it is silent.
-type progressBar struct {
-	w     io.Writer // It is nil without a terminal.
-	total uint64    // the number of runs
-	shown uint64    // the length of the bar that was last drawn
-}
-
-func newBar(w io.Writer, total uint64) *progressBar {
-	b := &progressBar{total: total}
-	if proc.IsTerminal(w) {
-		b.w = w
-	}
-	return b
-}
-
-func (b *progressBar) show(done uint64) {
-	const width = 40
-	filled := uint64(float64(done) / float64(b.total) * width)
-	needsRedraw := filled > b.shown || done == 1
-	if b.w != nil && needsRedraw {
-		b.shown = filled
-		fmt.Fprintf(b.w, "\r[%s%s] %d of %d",
-			strings.Repeat("=", int(filled)), strings.Repeat(" ", width-int(filled)), done, b.total)
-	}
-}
-
-// end erases the bar.
-func (b *progressBar) end() {
-	if b.w != nil {
-		fmt.Fprint(b.w, "\r\x1b[K")
-	}
 }

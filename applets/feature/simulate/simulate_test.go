@@ -3,7 +3,6 @@ package simulate
 import (
 	"context"
 	"errors"
-	"io"
 	"math"
 	"testing"
 	"time"
@@ -84,7 +83,7 @@ func TestSimulate_Interrupted(t *testing.T) {
 			if tc.ended {
 				cancel()
 			}
-			report, last := s.RunAll(ctx, newBar(io.Discard, s.Count).show)
+			report, last := s.RunAll(ctx, func(float64) {})
 			switch {
 			case tc.ended && (report.Seeds != 0 || last != nil):
 				t.Errorf("%d runs, the last one %v", report.Seeds, last)

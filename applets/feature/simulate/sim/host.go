@@ -40,6 +40,8 @@ type host struct {
 	lacks           []api.Shortfall    // what its check of readiness finds
 	replicas        []*replica
 	parts           map[string]condition
+	brokenParts     int                      // how many of parts are broken
+	seenRunning     bool                     // what running returned at the last call of world.observe
 	leftovers       map[string]bool          // the parts that run although their stop has returned 0
 	starts          map[string]int           // how often each part was started since its service came here
 	changedAt       map[string]time.Duration // when the last action of each part began, apart from checks
@@ -105,7 +107,7 @@ func (h *host) powerOn() {
 		h.setClock()
 	}
 	h.bootCount++
-	h.parts = map[string]condition{}
+	h.parts, h.brokenParts = map[string]condition{}, 0
 	h.leftovers, h.starts, h.changedAt = map[string]bool{}, map[string]int{}, map[string]time.Duration{}
 	h.startFailsUntil = map[string]time.Duration{}
 	h.stopFailsUntil = map[string]time.Duration{}
@@ -183,6 +185,7 @@ func (h *host) off(why string) {
 	h.qdiskd.end()
 	h.w.sim.Crash(h.id)
 	clear(h.parts)
+	h.brokenParts = 0
 	h.w.observe()
 }
 

@@ -60,7 +60,10 @@ func (h *host) startRgmanager(boot int) {
 			return // The engine is down. Its next start also starts rgmanager.
 		}
 		p := &rgmanagerProcess{h: h, engine: e, announcedOff: map[cluster.NodeID]uint64{}}
-		opt := executor.Options{Newest: h.w.newestVersion("rgmanager", state.Oldest)}
+		opt := executor.Options{
+			Newest: h.w.newestVersion("rgmanager", state.Oldest), Decoded: &h.w.decoded,
+			SharedDecisions: state.MinHistory,
+		}
 		// Without a meter there are no regular Ticks from which rgmanager could tell that it was frozen, so it asks.
 		if h.w.meter == nil {
 			opt.Awake = func() bool {
@@ -156,8 +159,8 @@ func (p *rgmanagerProcess) Services(c *config.Config) (*resource.Set, []config.L
 // time that something is due; that replaces the earlier timer. To save time, regular checks of resources are due only
 // while something may be broken.
 func (p *rgmanagerProcess) Stepped() {
-	if c := p.Core(); c != nil && c.CheckRecords() != nil {
-		p.h.w.violation("one state", "%s: %v", p.h.name, c.CheckRecords())
+	if err := p.Core().CheckChangedRecords(); err != nil { // The core has just made a step, so it is not nil.
+		p.h.w.violation("one state", "%s: %v", p.h.name, err)
 	}
 	if p.query != nil {
 		p.query.hurry()
@@ -167,14 +170,11 @@ func (p *rgmanagerProcess) Stepped() {
 	}
 	p.wake++
 	timer := p.wake
-	mayBeBroken := p.h.w.cfg.hasDefects()
-	for _, c := range p.h.parts {
-		mayBeBroken = mayBeBroken || c == broken
-	}
+	mayBeBroken := p.h.w.cfg.hasDefects() || p.h.brokenParts > 0
 	for _, till := range p.h.shortageUntil {
 		mayBeBroken = mayBeBroken || p.h.w.sim.Now() < till
 	}
-	if at, ok := p.Core().Wake(mayBeBroken); ok { // The core has just made a step, so it is not nil.
+	if at, ok := p.Core().Wake(mayBeBroken); ok {
 		p.After(max(at.Sub(p.Now()), 10*time.Millisecond), func() {
 			if p.wake == timer {
 				p.Step(executor.Tick{})

@@ -56,6 +56,15 @@ type service struct {
 	stopFailedInOutage bool
 }
 
+// serviceIndex finds the services of a world.
+type serviceIndex struct {
+	named map[string]*service
+	// withKey has the service of each key in service.keys.
+	withKey map[string]*service
+	// allObserved says that world.observe has run since the last change of the configuration, and without defects.
+	allObserved bool
+}
+
 // condition is the state of one resource on a host.
 type condition uint8
 
@@ -99,7 +108,7 @@ func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *s
 	if s == nil {
 		s = &service{name: name, confName: n.ID(), mayRunOn: map[cluster.NodeID]bool{}}
 		s.stats.Name = name
-		w.services = append(w.services, s)
+		w.services, w.named[name] = append(w.services, s), s
 	}
 	s.parts, s.keys, s.checked, s.keepOnAdd, s.Relations = nil, nil, nil, n.KeepOnAdd(), set.Relations(n)
 	n.All(func(x *resource.Node) {
@@ -110,6 +119,10 @@ func (w *world) loadService(set *resource.Set, n *resource.Node, name string) *s
 			}
 		}
 	})
+	for _, key := range s.keys {
+		w.withKey[key] = s
+	}
+	w.allObserved = false
 	s.loadMembers(n)
 	own := n.Service()
 	s.domain, s.autostart, s.exclusive = set.DomainOf(n), own.Autostart, own.Exclusive
@@ -131,14 +144,7 @@ func (s *service) allows(id cluster.NodeID) bool {
 		slices.ContainsFunc(s.domain.Nodes, func(n resource.DomainNode) bool { return cluster.NodeID(n.ID) == id })
 }
 
-func (w *world) service(name string) *service {
-	for _, s := range w.services {
-		if s.name == name {
-			return s
-		}
-	}
-	return nil
-}
+func (w *world) service(name string) *service { return w.named[name] }
 
 // migrated moves all resources of a service from h to the host named target, and reports whether it did. It does
 // nothing if that host is not running.
@@ -161,6 +167,13 @@ func (h *host) migrated(s *service, target string) bool {
 // set changes the condition of a part.
 func (h *host) set(key string, c condition) {
 	h.w.replicateData()
+	was := h.parts[key]
+	if was == broken {
+		h.brokenParts--
+	}
+	if c == broken {
+		h.brokenParts++
+	}
 	if c == down {
 		delete(h.parts, key)
 	} else {
@@ -169,13 +182,18 @@ func (h *host) set(key string, c condition) {
 	if r := h.replica(key); r != nil {
 		r.changed(c)
 	}
-	h.w.observe()
+	switch s := h.w.withKey[key]; {
+	case h.w.mayAllHaveChanged():
+		h.w.observe()
+	case s != nil && c != was:
+		h.w.locate(s)
+	}
 }
 
 // forgetIfStopped forgets that a service may run on a host where all of it was stopped.
 func (s *service) forgetIfStopped(h *host) {
-	for _, part := range s.parts {
-		if h.parts[s.name+"/"+part] != down {
+	for _, key := range s.keys {
+		if h.parts[key] != down {
 			return
 		}
 	}
@@ -329,42 +347,59 @@ func (ck *checker) eligible(st *executor.Status, s *service, h *host) bool {
 	})
 }
 
-// observe updates where each service runs, and its statistics. It is called after each change of a part.
+// mayAllHaveChanged reports whether anything but parts may have changed since the last call of observe.
+func (w *world) mayAllHaveChanged() bool {
+	if !w.allObserved || w.cfg.hasDefects() {
+		return true
+	}
+	return slices.ContainsFunc(w.hosts, func(h *host) bool { return h.running() != h.seenRunning })
+}
+
+// observe updates where each service runs, and its statistics.
 func (w *world) observe() {
-	now := w.elapsed()
+	w.allObserved = !w.cfg.hasDefects()
+	for _, h := range w.hosts {
+		h.seenRunning = h.running()
+	}
 	for _, s := range w.services {
 		if w.cfg.hasDefects() {
 			w.check.observeClients(s)
 		} else {
 			s.clients.servedOn = 0 // A story can repair its defects.
 		}
-		var at cluster.NodeID
-		for _, h := range w.hosts {
-			if h.running() && s.runsWhollyOn(h) {
-				at = h.id
-			}
-		}
-		if at == s.node {
-			continue
-		}
-		w.accountTime(s, now)
-		if s.node != 0 && w.cfg.Trace {
-			w.res.Spans = append(w.res.Spans, Span{s.node, s.name, s.since, now})
-		}
-		s.node = at
-		if at != 0 {
-			if s.last != 0 && s.last != at {
-				s.stats.Moves++
-			}
-			if !s.everRan {
-				s.everRan, s.firstRanAt = true, now
-			}
-			s.last = at
-		} else if s.everRan {
-			s.stats.Outages++
-		}
-		s.since = now
+		w.locate(s)
 	}
+}
+
+// locate updates where one service runs, and its statistics.
+func (w *world) locate(s *service) {
+	var at cluster.NodeID
+	for _, h := range w.hosts {
+		if h.seenRunning && s.runsWhollyOn(h) {
+			at = h.id
+		}
+	}
+	if at == s.node {
+		return
+	}
+	now := w.elapsed()
+	w.accountTime(s, now)
+	if s.node != 0 && w.cfg.Trace {
+		w.res.Spans = append(w.res.Spans, Span{s.node, s.name, s.since, now})
+	}
+	s.node = at
+	if at != 0 {
+		if s.last != 0 && s.last != at {
+			s.stats.Moves++
+		}
+		if !s.everRan {
+			s.everRan, s.firstRanAt = true, now
+		}
+		s.last = at
+	} else if s.everRan {
+		s.stats.Outages++
+	}
+	s.since = now
 }
 
 // runsWhollyOn reports whether all parts of a service are up on a host.

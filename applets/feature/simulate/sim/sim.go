@@ -32,6 +32,7 @@ import (
 
 	"github.com/haobox/haobox/applets/qdiskd/disksim"
 	"github.com/haobox/haobox/applets/rgmanager/executor"
+	"github.com/haobox/haobox/applets/rgmanager/state"
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/cluster"
@@ -92,7 +93,12 @@ type Config struct {
 	Hasty bool
 	// Stop, if set, is asked at every step; true ends the run (Result.Stopped).
 	Stop func() bool
+	// Progress, if set, is called for each of the ProgressSteps equal parts of Faults that has passed.
+	Progress func()
 }
+
+// ProgressSteps is how often a run calls Config.Progress.
+const ProgressSteps = 100
 
 // DefaultSettle is longer than twice the slowest repair, which is a boot (60 s), a fencing that begins then, and
 // the retries of the services.
@@ -163,6 +169,8 @@ type world struct {
 	disk      *disksim.Cluster // nil without a quorum disk
 	qnetd     *qnetd           // nil without a quorum device, and in runs without sites
 	geography
+	serviceIndex
+	decoded state.DecodeCache // of all rgmanagers
 	networkState
 	faultState
 	// fencingCheckDue is true while a call of watchFencing is scheduled.
@@ -259,12 +267,13 @@ func Run(cfg Config) (r *Result) {
 func newWorld(cfg Config, stream uint64) *world {
 	const clockStream = 0x636c6f636b73 // It spells "clocks".
 	w := &world{
-		cfg:         cfg,
-		sim:         clustersim.New(clustersim.Config{}),
-		rng:         rand.New(rand.NewPCG(cfg.Seed, stream)),
-		clockRNG:    rand.New(rand.NewPCG(cfg.Seed, clockStream)),
-		res:         &Result{Seed: cfg.Seed, Counts: map[string]int{}},
-		brokenRules: map[string]bool{},
+		cfg:          cfg,
+		sim:          clustersim.New(clustersim.Config{}),
+		rng:          rand.New(rand.NewPCG(cfg.Seed, stream)),
+		clockRNG:     rand.New(rand.NewPCG(cfg.Seed, clockStream)),
+		res:          &Result{Seed: cfg.Seed, Counts: map[string]int{}},
+		brokenRules:  map[string]bool{},
+		serviceIndex: serviceIndex{named: map[string]*service{}, withKey: map[string]*service{}},
 	}
 	w.check = &checker{w}
 	return w
@@ -356,7 +365,7 @@ func (w *world) play() {
 		const firstRound = 0 // watchStatus schedules the later rounds itself.
 		w.check.watchStatus(firstRound)
 	}
-	w.run(end)
+	w.runWithProgress(start, end)
 	if w.res.Stopped {
 		w.closeRgmanagers()
 		return
@@ -382,12 +391,27 @@ func (w *world) elapsed() time.Duration { return w.sim.Now() + w.skipped }
 
 // run continues the simulation until elapsed reaches end, or Config.Stop ends it.
 func (w *world) run(end time.Duration) {
+	w.until(end-w.elapsed(), func() bool { return w.reached(end) })
+}
+
+// runWithProgress is run that tells Config.Progress how much of the time from start to end has passed.
+func (w *world) runWithProgress(start, end time.Duration) {
+	part, reported := (end-start)/ProgressSteps, 0
 	w.until(end-w.elapsed(), func() bool {
-		if !w.res.Stopped && w.cfg.Stop != nil {
-			w.res.Stopped = w.cfg.Stop()
+		for w.cfg.Progress != nil && reported < ProgressSteps && w.elapsed() >= start+part*time.Duration(reported+1) {
+			reported++
+			w.cfg.Progress()
 		}
-		return w.elapsed() >= end || w.res.Stopped
+		return w.reached(end)
 	})
+}
+
+// reached reports whether elapsed has reached end, or Config.Stop has ended the run.
+func (w *world) reached(end time.Duration) bool {
+	if !w.res.Stopped && w.cfg.Stop != nil {
+		w.res.Stopped = w.cfg.Stop()
+	}
+	return w.elapsed() >= end || w.res.Stopped
 }
 
 // until continues the simulation until done returns true, for limit at most, and returns the last result of done. It

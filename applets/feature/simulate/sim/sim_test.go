@@ -460,6 +460,10 @@ func TestRunsAgain(t *testing.T) {
 	w := &world{cfg: Config{Conf: &config.Config{}}, hosts: []*host{{id: 1}, {id: 2}},
 		services: []*service{{name: "plain"}, {name: "strong", exclusive: 1}, {name: "weak", exclusive: 2},
 			{name: "bound", domain: &resource.Domain{Restricted: true, Nodes: []resource.DomainNode{{ID: 2}}}}}}
+	w.named = map[string]*service{}
+	for _, s := range w.services {
+		w.named[s.name] = s
+	}
 	for _, tc := range []struct {
 		name    string
 		central bool

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/haobox/haobox/conf/resource"
@@ -134,15 +135,20 @@ func (h *host) healthy() bool {
 			return false
 		}
 	}
-	st := h.rgmanager.Core().Status()
-	inTransition := func(s api.Service) bool {
-		if x := h.w.service(s.Name); x != nil && s.State == api.ServiceStopped {
-			constrained := x.Instances > 0 || len(x.Require) > 0 || len(x.Uses) > 0
-			if constrained && !h.w.check.hasEligibleNode(&st, x) {
-				return false // It is a spare instance or no node may run it, so it stays stopped.
-			}
+	status := sync.OnceValue(h.rgmanager.Core().Status) // It is expensive, and seldom needed.
+	for name, state := range h.rgmanager.Core().ServiceStates() {
+		if state == api.ServiceStarted || state == api.ServiceFailed || state == api.ServiceDisabled {
+			continue
 		}
-		return s.State != api.ServiceStarted && s.State != api.ServiceFailed && s.State != api.ServiceDisabled
+		s := h.w.service(name)
+		if s == nil || state != api.ServiceStopped {
+			return false
+		}
+		// A spare instance stays stopped, and so does a service that no node may run.
+		constrained := s.Instances > 0 || len(s.Require) > 0 || len(s.Uses) > 0
+		if !constrained || h.w.check.hasEligibleNode(new(status()), s) {
+			return false
+		}
 	}
-	return !slices.ContainsFunc(st.Services, inTransition)
+	return true
 }
