@@ -374,6 +374,7 @@ func (t *tool) create(place string, old *xmldoc.Document, name string) (*xmldoc.
 	}
 	const nodeCount, twoNode, fenceAgent = 0, false, "" // Later commands add the nodes and their fencing.
 	doc := edit.Create(place, name, nodeCount, twoNode, fenceAgent)
+	doc.Root.SortAdded()
 	malformed := func(i config.Issue) bool { return i.Schema }
 	if slices.ContainsFunc(config.Validate(doc, config.Options{}).Issues, malformed) ||
 		utf8.RuneCountInString(name) > config.ShortClusterName {
@@ -393,6 +394,7 @@ func (t *tool) change(
 	if message, err = c.Edit(now, args); err != nil {
 		return nil, "", err
 	}
+	now.Root.SortAdded() // The original sorts attributes, and scripts search the file in that order.
 	// Parse the result again, so that the issues refer to the lines of the new file.
 	if now, err = config.Parse(old.Name, now.Bytes()); err != nil {
 		return nil, "", fail("ccs: the changed configuration cannot be read: %v", err)

@@ -81,6 +81,25 @@ func (e *Element) Add(name string, attrs ...string) *Element {
 	return c
 }
 
+// SortAdded sorts the attributes by name in e and in each element below it, if an edit has added one there. The white
+// space between them stays where it is, and the other elements stay as they were written.
+func (e *Element) SortAdded() {
+	e.Walk(func(x *Element) {
+		if !slices.ContainsFunc(x.Attrs, func(a Attr) bool { return a.off < 0 }) {
+			return
+		}
+		before := slices.Clone(x.Attrs)
+		slices.SortFunc(x.Attrs, func(a, b Attr) int { return strings.Compare(a.Name, b.Name) })
+		for i := range x.Attrs {
+			a := &x.Attrs[i]
+			if a.raw != "" {
+				a.raw = before[i].lead + a.raw[len(a.lead):]
+			}
+			a.lead = before[i].lead
+		}
+	})
+}
+
 // RemoveAttr removes the attribute name and reports whether it was there.
 func (e *Element) RemoveAttr(name string) bool {
 	n := len(e.Attrs)
