@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/shellvars"
 )
 
 // Defaults say where a machine keeps the files of its servers. The defaults in the agents' metadata are Red Hat's.
@@ -52,12 +53,9 @@ func debianPostgres(files platform.FS) (cluster string) {
 // FindDefaults returns the defaults of a machine. For each server, it takes the first layout whose file exists. If the
 // server is not installed yet, it goes by the distribution.
 func FindDefaults(files platform.FS) Defaults {
-	d, release := Defaults{Values: map[string]map[string]string{}}, map[string]string{}
-	text, _ := files.ReadFile("/etc/os-release") // without it, only what is installed counts
-	for line := range strings.Lines(string(text)) {
-		name, value, _ := strings.Cut(strings.TrimSpace(line), "=")
-		release[name] = strings.Trim(value, `"'`)
-	}
+	d := Defaults{Values: map[string]map[string]string{}}
+	settings, _ := shellvars.Read(files, "/etc/os-release") // without it, only what is installed counts
+	release := settings.Values
 	d.System = release["PRETTY_NAME"]
 	families := strings.Fields(release["ID"] + " " + release["ID_LIKE"])
 	isInstalled := func(l Layout) bool {

@@ -58,7 +58,7 @@ type rule struct {
 var support = []string{"*test", "platform/testskip"}
 
 // seam are the packages of platform that touch no system themselves.
-var seam = []string{"platform", "platform/sizelimit"}
+var seam = []string{"platform", "platform/shellvars", "platform/sizelimit"}
 
 // floors are the folders of the tree, from the bottom (docs/design.md). A package is on the first floor that names it.
 var floors = [][]string{

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/shellvars"
 )
 
 const (
@@ -63,12 +64,9 @@ func (d Disk) Delivery() time.Duration { return max(d.MsgWait, 2*d.Watchdog) }
 // Configured returns SBD_DEVICE of this machine's settings. It is empty if there are none.
 func Configured(files platform.FS) []string {
 	for _, name := range settingsFiles {
-		text, _ := files.ReadFile(name) // The next one may be there.
-		all := regexp.MustCompile(`(?m)^[ \t]*SBD_DEVICE=(.*)$`).FindAllSubmatch(text, -1)
-		if all != nil {
-			// The file is a shell script, so the last assignment counts. Semicolons separate the devices.
-			separates := func(r rune) bool { return strings.ContainsRune("; \t\r\"'", r) }
-			return strings.FieldsFunc(string(all[len(all)-1][1]), separates)
+		settings, _ := shellvars.Read(files, name) // The next one may be there.
+		if devices, isSet := settings.Values["SBD_DEVICE"]; isSet {
+			return strings.Fields(strings.ReplaceAll(devices, ";", " "))
 		}
 	}
 	return nil

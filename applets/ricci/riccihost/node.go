@@ -7,7 +7,6 @@ package riccihost
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
@@ -24,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/util/idle"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/shellvars"
 	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
@@ -72,13 +72,8 @@ const compatOS = "Red Hat Enterprise Linux Server release 6.10 (Santiago)"
 func (h *daemonHost) hello() ricci.Hello {
 	hello := ricci.Hello{OS: compatOS}
 	hello.Hostname, _ = h.env.Hostname()
-	if text, err := h.env.FS.ReadFile("/etc/os-release"); err == nil { // os-release(5)
-		for line := range strings.Lines(string(text)) {
-			if v, is := strings.CutPrefix(strings.TrimSpace(line), "PRETTY_NAME="); is {
-				hello.RealOS = strings.Trim(v, `"'`)
-			}
-		}
-	}
+	release, _ := shellvars.Read(h.env.FS, "/etc/os-release") // os-release(5)
+	hello.RealOS = release.Values["PRETTY_NAME"]
 	if c := status.Conf(h.env); c != nil {
 		hello.Cluster, hello.Alias = c.Name, c.Alias
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/shellvars"
 	"github.com/haobox/haobox/platform/systemd"
 )
 
@@ -28,12 +29,12 @@ const (
 
 // LuciOption returns the value that luci's unit gives to the option --name, or otherwise if it gives none.
 func LuciOption(files platform.FS, name, otherwise string) string {
-	text, _ := files.ReadFile(luciOptions) // Most machines have none.
-	m := regexp.MustCompile(`(?m)^\s*LUCIOPTS=.*--` + name + `[= ]+([^\s"']+)`).FindSubmatch(text)
-	if m == nil {
+	settings, _ := shellvars.Read(files, luciOptions) // luci does not start if this fails.
+	all := regexp.MustCompile(`--`+name+`[=\s]+["']?([^\s"']+)`).FindAllStringSubmatch(settings.Values["LUCIOPTS"], -1)
+	if all == nil {
 		return otherwise
 	}
-	return string(m[1])
+	return all[len(all)-1][1]
 }
 
 // LuciDir returns the state folder of luci's unit.

@@ -50,6 +50,24 @@ func TestSync_ClientsOfRemovedNodes(t *testing.T) {
 	}
 }
 
+func TestLuciDir(t *testing.T) {
+	t.Parallel()
+	env := platformtest.NewEnv(t)
+	check(t, env.FS.MkdirAll("/etc/sysconfig", 0o700))
+	for text, want := range map[string]string{
+		"export LUCIOPTS='--state=/srv'\r\n":        "/srv",
+		"LUCIOPTS=\"-d \\\n  --state /srv\"":        "/srv",
+		"TOP=/srv\nLUCIOPTS=\"--state $TOP/l\"":     "/srv/l",
+		"LUCIOPTS=-d # formerly --state /srv":       LuciDefaultDir,
+		"LUCIOPTS='--state /srv'\nLUCIOPTS=--debug": LuciDefaultDir,
+	} {
+		check(t, env.FS.WriteFile(luciOptions, []byte(text), 0o600))
+		if got := LuciDir(env.FS); got != want {
+			t.Errorf("%q: got %s, want %s", text, got, want)
+		}
+	}
+}
+
 func TestWipeLuci_KeepsTheRest(t *testing.T) {
 	t.Parallel()
 	env := platformtest.NewEnv(t)
