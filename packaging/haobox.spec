@@ -37,6 +37,8 @@ Recommends: corosync >= 3
 # SLES 15 has corosync 2. Not Requires: a machine that only runs luci needs no corosync.
 Conflicts: corosync < 3
 Recommends: (haobox-selinux if selinux-policy-targeted)
+# It brings /etc/init.d, for the init scripts of RHEL 6.
+Recommends: chkconfig
 Suggests: haobox-fence
 Suggests: logrotate
 # Not cman: dlm, which GFS2 needs, conflicts with everything that provides it.
@@ -89,6 +91,7 @@ Provides: bundled(golang(golang.org/x/sys)) = 0.49.0
 Provides: bundled(golang(golang.org/x/term)) = 0.47.0
 Provides: bundled(golang(golang.org/x/text)) = 0.43.0
 Provides: bundled(golang(golang.org/x/time)) = 0.16.0
+Provides: bundled(golang(mvdan.cc/sh/v3)) = 3.14.1
 # END
 
 %description bin
@@ -221,6 +224,12 @@ script postun 0 removed ''
 if [ "$(readlink /usr/sbin/fence_ack_manual)" = haobox ] && [ ! -L /usr/share/bash-completion/completions/fence_ack_manual ]; then
 	unlink /usr/sbin/fence_ack_manual
 fi
+
+%triggerin -- chkconfig
+/usr/sbin/haobox node install --init-scripts || :
+
+%triggerun -- chkconfig
+[ "$2" != 0 ] || /usr/sbin/haobox node uninstall --init-scripts || :
 
 %post selinux
 # 200 is the priority of modules that come from packages.

@@ -8,7 +8,10 @@ import (
 	"path"
 )
 
-//go:embed *.service *.socket *.target *.preset *.logrotate *.needrestart *.sysusers *.tmpfiles *.xml *.txt
+// InitScript is the place, below the prefix, of the script to which the links in /etc/init.d point.
+const InitScript = "libexec/haobox/init-script"
+
+//go:embed *.init *.service *.socket *.target *.preset *.logrotate *.needrestart *.sysusers *.tmpfiles *.xml *.txt
 var files embed.FS
 
 // A File is an embedded file.
@@ -16,6 +19,7 @@ type File struct {
 	// Path is where it is installed. A relative path is below the prefix of the installation, such as /usr.
 	Path string
 	Text []byte
+	Mode fs.FileMode
 }
 
 // Files returns all embedded files, sorted by name.
@@ -26,7 +30,10 @@ func Files() []File {
 	}
 	all := make([]File, len(names))
 	for i, name := range names {
-		all[i].Path = place(name)
+		all[i].Path, all[i].Mode = place(name), 0o644
+		if all[i].Path == InitScript {
+			all[i].Mode = 0o755
+		}
 		if all[i].Text, err = files.ReadFile(name); err != nil {
 			panic(err) // An embedded file can always be read.
 		}
@@ -49,6 +56,8 @@ func AliasTarget(alias string) string { return "haobox-" + path.Base(alias) }
 // place returns File.Path for an embedded file.
 func place(name string) string {
 	switch path.Ext(name) {
+	case ".init":
+		return InitScript
 	case ".preset":
 		return "lib/systemd/system-preset/" + name
 	case ".sysusers":

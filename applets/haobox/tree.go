@@ -87,6 +87,7 @@ func (t tool) node() *cli.Command {
 		conn.remote(maintenanceCommands{conn}.idle()),
 		conn.remote(attributeCommands{conn}.attribute()),
 		t.unfence(),
+		hostCommands{t.terminal}.environment(),
 		install.Command(t.env, t.Applets),
 		install.Uninstall(t.env, t.Applets),
 	})

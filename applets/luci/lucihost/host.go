@@ -90,7 +90,7 @@ func Serve(ctx context.Context, server *luci.Server, address, names string) erro
 	}
 	fmt.Fprintf(env.Stdout, URLPrefix+"%s/\nIts certificate has the SHA-256 fingerprint %x\n",
 		net.JoinHostPort(host, port), sha256.Sum256(pair.Leaf.Raw))
-	_, _ = sd.SdNotify(false, sd.SdNotifyReady) // Without systemd, this does nothing.
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady+"\nSTATUS=luci is running") // Without systemd, this does nothing.
 	return server.Serve(ctx, systemd.OpenWatchdog(env.Getenv).Listener(l),
 		&tls.Config{GetCertificate: cert.Get, MinVersion: tls.VersionTLS12})
 }

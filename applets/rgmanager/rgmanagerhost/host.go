@@ -33,6 +33,9 @@ import (
 	"github.com/haobox/haobox/platform/systemd"
 )
 
+// isRunning begins the line for "systemctl status". Scripts look for these words in "service rgmanager status".
+const isRunning = "rgmanager is running: "
+
 // This file runs rgmanager on a real host. The core (executor.Core) makes the decisions, and daemonHost carries out
 // those that need the operating system. The engine is corosync, or the embedded stand-in for it. The loop is the one
 // goroutine that may use the core. Work that can block runs beside the loop, and posts its result to it.
@@ -229,7 +232,7 @@ func (h *daemonHost) endStartIfWaiting() {
 	err := h.CheckManaging()
 	lacksQuorum := err == nil && !h.Core().Status().Quorate
 	if lacksQuorum || errors.Is(err, rgmanager.ErrNotInFenceDomain) {
-		h.d.Ready("waiting for quorum or fencing, so no service starts; " + cluster.StatusAdvice)
+		h.d.Ready(isRunning + "waiting for quorum or fencing, so no service starts; " + cluster.StatusAdvice)
 	}
 	h.After(startPatience, h.endStartIfWaiting)
 }
@@ -390,7 +393,7 @@ func (h *daemonHost) Stepped() {
 	}
 	if !h.ready && h.Core().Ready() {
 		h.ready = true
-		h.d.Ready("member of the cluster, services are managed")
+		h.d.Ready(isRunning + "member of the cluster, services are managed")
 	}
 }
 

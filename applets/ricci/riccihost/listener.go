@@ -91,7 +91,7 @@ func RunListener(ctx context.Context, env platform.Env, args []string, o Options
 	if o.Foreground {
 		fmt.Fprintf(env.Stderr, "listening on port %d\n", listener.Endpoint.Port)
 	}
-	_, _ = sd.SdNotify(false, sd.SdNotifyReady) // Without systemd, nobody waits for this.
+	_, _ = sd.SdNotify(false, sd.SdNotifyReady+"\nSTATUS=ricci is running") // Without systemd, nobody waits for this.
 	ready()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()

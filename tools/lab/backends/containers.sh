@@ -466,6 +466,7 @@ build() {
 		git clone -q "$source" "$new.source" && git -C "$new.source" checkout -q "$commit" || die "$commit cannot be checked out"
 		source=$new.source
 	fi
+	install -d -m 755 "$new/etc" "$new/etc/init.d" # The machines have it, so they get the init scripts.
 	if ! make -s -C "$source" install DESTDIR="$new" >"$new/log" 2>&1; then
 		cat "$new/log" >&2
 		die "make install failed"

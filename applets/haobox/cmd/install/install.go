@@ -25,6 +25,8 @@ func placementFlags() []cli.Flag {
 		&cli.StringFlag{Name: "root", Value: "/", Usage: "use `DIR` as the root directory"},
 		&cli.StringFlag{Name: "prefix", Value: "/usr", Usage: "the `DIR` that contains sbin, bin and share"},
 		&cli.BoolFlag{Name: "dry-run", Usage: "show what would happen, without changing anything"},
+		// The packages call this. They cannot contain these links, because /etc/init.d may be missing or be a symlink.
+		&cli.BoolFlag{Name: "init-scripts", Hidden: true},
 	}
 }
 
@@ -43,6 +45,9 @@ func Command(env platform.Env, all []applet.Entry) *cli.Command {
 			target, links, err := readTarget(c, env, all)
 			if err != nil {
 				return err
+			}
+			if c.Bool("init-scripts") {
+				return cmdline.FailAll([]error{target.LinkInitScripts()})
 			}
 			if !c.Bool("no-copy") {
 				err := target.CopyBinary()
@@ -69,6 +74,9 @@ func Uninstall(env platform.Env, all []applet.Entry) *cli.Command {
 			target, links, err := readTarget(c, env, all)
 			if err != nil {
 				return err
+			}
+			if c.Bool("init-scripts") {
+				return cmdline.FailAll([]error{target.UnlinkInitScripts()})
 			}
 			running := runningDaemon(target.FS)
 			if target.Complete && running != "" { // Complete means that no applet was named.

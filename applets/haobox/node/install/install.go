@@ -46,7 +46,7 @@ func (t *Target) Install(links []string) error {
 	if !t.Complete {
 		return err
 	}
-	return errors.Join(err, t.files(t.write), t.aliases(t.addAlias), t.configurationFolder())
+	return errors.Join(err, t.files(t.write), t.aliases(t.addAlias), t.LinkInitScripts(), t.configurationFolder())
 }
 
 // Uninstall removes those links that point to the binary. If t is Complete, it also removes the binary and all system
@@ -56,8 +56,8 @@ func (t *Target) Uninstall(links []string) error {
 	if !t.Complete {
 		return err
 	}
-	return errors.Join(err, t.removeGuards(), t.aliases(t.removeAlias), t.files(t.removeFile),
-		t.do("remove "+t.binary(), t.removeBinary))
+	return errors.Join(err, t.removeGuards(), t.UnlinkInitScripts(), t.aliases(t.removeAlias),
+		t.files(t.removeSystemFile), t.do("remove "+t.binary(), t.removeBinary))
 }
 
 // eachLink calls f with the absolute path of each link. It skips a link that would take the place of the binary.
@@ -84,12 +84,16 @@ func (t *Target) removeGuards() (err error) {
 	return err
 }
 
-// removeFile removes a system file, unless it is configuration. Its second parameter lets it serve as f of files.
-func (t *Target) removeFile(name string, _ []byte) error {
-	_, err := t.FS.Lstat(name)
-	if errors.Is(err, fs.ErrNotExist) || isConfiguration(name) {
+// removeSystemFile removes a file, unless it is configuration.
+func (t *Target) removeSystemFile(f packaging.File) error {
+	_, err := t.FS.Lstat(f.Path)
+	if errors.Is(err, fs.ErrNotExist) || isConfiguration(f.Path) {
 		return nil
 	}
+	return t.removeFile(f.Path)
+}
+
+func (t *Target) removeFile(name string) error {
 	return t.do("remove "+name, func() error { return t.FS.Remove(name) })
 }
 
@@ -101,17 +105,18 @@ func (t *Target) removeBinary() error {
 	return err
 }
 
-// files calls f with the place and the text of each file that belongs to the
+// files calls f with each file that belongs to the
 // system: units and their like. The texts name programs in /usr/sbin, which it replaces with sbin below
 // the prefix.
-func (t *Target) files(f func(name string, text []byte) error) error {
+func (t *Target) files(f func(packaging.File) error) error {
 	if runtime.GOOS != "linux" {
 		return nil
 	}
 	var errs []error
 	for _, file := range packaging.Files() {
-		text := bytes.ReplaceAll(file.Text, []byte("/usr/sbin/"), []byte(path.Join(t.Prefix, "sbin")+"/"))
-		errs = append(errs, f(t.path(file.Path), text))
+		file.Text = bytes.ReplaceAll(file.Text, []byte("/usr/sbin/"), []byte(path.Join(t.Prefix, "sbin")+"/"))
+		file.Path = t.path(file.Path)
+		errs = append(errs, f(file))
 	}
 	return errors.Join(errs...)
 }
@@ -128,46 +133,51 @@ func (t *Target) aliases(f func(name, unit string) error) error {
 	return errors.Join(errs...)
 }
 
-// addAlias never replaces another program's unit, because that may be running.
 func (t *Target) addAlias(name, unit string) error {
+	return t.addLink(name, unit, "use the name "+unit)
+}
+
+// addLink never replaces another program's unit or script, because that may be running.
+func (t *Target) addLink(name, target, instead string) error {
 	_, err := t.FS.Lstat(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return t.do("link "+name+" -> "+unit, func() error { return t.FS.Symlink(unit, name) })
+		return t.do("link "+name+" -> "+target, func() error { return t.FS.Symlink(target, name) })
 	}
-	if err != nil || t.isAlias(name, unit) {
+	if err != nil || t.isLink(name, target) {
 		return err
 	}
-	_, err = fmt.Fprintf(t.Out, "keep %s, which does not belong to haobox: use the name %s\n", name, unit)
+	_, err = fmt.Fprintf(t.Out, "keep %s, which does not belong to haobox: %s\n", name, instead)
 	return err
 }
 
 func (t *Target) removeAlias(name, unit string) error {
-	if !t.isAlias(name, unit) {
+	if !t.isLink(name, unit) {
 		return nil
 	}
-	return t.removeFile(name, nil)
+	return t.removeFile(name)
 }
 
-func (t *Target) isAlias(name, unit string) bool {
-	target, err := t.FS.Readlink(name)
-	return err == nil && target == unit
+// isLink reports whether name is a symlink with exactly this text.
+func (t *Target) isLink(name, target string) bool {
+	text, err := t.FS.Readlink(name)
+	return err == nil && text == target
 }
 
 // isConfiguration reports whether a file belongs to the administrator once it
 // is there: it is neither overwritten nor removed.
 func isConfiguration(name string) bool { return strings.HasPrefix(name, "/etc/") }
 
-func (t *Target) write(name string, text []byte) error {
-	old, err := t.FS.ReadFile(name)
-	keep := isConfiguration(name) || bytes.Equal(old, text)
+func (t *Target) write(f packaging.File) error {
+	old, err := t.FS.ReadFile(f.Path)
+	keep := isConfiguration(f.Path) || bytes.Equal(old, f.Text)
 	if err == nil && keep {
 		return nil
 	}
-	return t.do("write "+name, func() error {
-		if err := t.FS.MkdirAll(path.Dir(name), 0o755); err != nil {
+	return t.do("write "+f.Path, func() error {
+		if err := t.FS.MkdirAll(path.Dir(f.Path), 0o755); err != nil {
 			return err
 		}
-		return t.FS.WriteFile(name, text, 0o644)
+		return t.FS.WriteFile(f.Path, f.Text, f.Mode)
 	})
 }
 

@@ -119,6 +119,6 @@ func (m *monitor) reportStatus(level slog.Level, text string) {
 	if text != m.lastStatus {
 		m.lastStatus = text
 		m.log(level, text)
-		_, _ = sd.SdNotify(false, "STATUS="+text)
+		_, _ = sd.SdNotify(false, "STATUS=modclusterd is running: "+text)
 	}
 }
