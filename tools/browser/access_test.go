@@ -143,6 +143,27 @@ func TestLockedOut_UntickedRightThatStays(t *testing.T) {
 	u.see("ann Viewer None")
 }
 
+func TestLockedOut_NoSuccessWithoutEffect(t *testing.T) {
+	s := newLuciState(t)
+	s.run("--set-password", "admin", "--admin")
+	s.run("--grant", "group:daemon", "viewer")
+	u, _ := s.visit()
+	u.logIn("admin", accessPassword)
+	const lock, password = `{"locked":true}`, `{"password":"something new"}`
+	token := s.run("--add-token", "admin")
+	for _, name := range []string{"group:daemon", "root", "admin"} {
+		u.callAPI("409", token, "POST", "/users/"+name, lock)
+	}
+	for _, name := range []string{"group:daemon", "root"} {
+		u.callAPI("409", token, "POST", "/users/"+name, password)
+	}
+	u.click("Admin", "Audit Log")
+	u.searchAudit("Words", "with token")
+	const not = "(Refused|Failed) .*"
+	u.seeRows(not+"root cannot log in", not+"cannot have a password", not+"cannot lock yourself",
+		not+"root cannot be locked", not+"a group cannot be locked")
+}
+
 func TestLockedOut_Tokens(t *testing.T) {
 	s := newLuciState(t)
 	s.run("--set-password", "admin", "--admin")
@@ -272,7 +293,7 @@ func entra(t *testing.T, consented *atomic.Bool) *httptest.Server {
 
 func TestLockedOut_ManyGroups(t *testing.T) {
 	s, consented := newLuciState(t), new(atomic.Bool)
-	s.run("--grant", "oidc-group:ops", "admin")
+	s.run("--grant", "oidc-group:strangers", "admin")
 	provider, authority := entra(t, consented), t.TempDir()+"/id.pem"
 	check(t, os.WriteFile(authority,
 		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: provider.Certificate().Raw}), 0o644))
@@ -285,5 +306,12 @@ func TestLockedOut_ManyGroups(t *testing.T) {
 	u.see("too many groups")
 	consented.Store(true)
 	u.click("Log In with OpenID Connect")
+	u.see("nor any of the user's groups has a permission")
+	s.run("--grant", "oidc-group:ops", "admin")
+	u.click("Log In with OpenID Connect")
 	u.see("Admin .*oidc:ann Logout")
+	u.click("Admin", "Audit Log")
+	u.searchAudit("Result", "Refused")
+	u.seeRows("Log in with OpenID Connect Refused .*has a permission in luci",
+		"Log in with OpenID Connect Refused .*getMemberObjects: 403")
 }

@@ -144,7 +144,9 @@ func (g guest) missChange() {
 func (g guest) removeNode() {
 	g.visit("ZCLUSTER/nodes")
 	g.tick("Select CNODE3")
-	g.click("Remove", "Remove")
+	g.click("Remove")
+	g.see("copies of the cluster's secrets") // The fence password is SECRET, so a mask would give it away.
+	g.click("Remove")
 	g.see("^(?!.*Left to do).*Node CNODE3 is removed")
 	g.click("Status")
 	g.see("ZCLUSTER Healthy.*3 votes, 2 needed, with the quorum disk")

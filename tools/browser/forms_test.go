@@ -114,6 +114,17 @@ func TestInputIsNeverLost(t *testing.T) {
 			a.examine("A stale form")
 			a.click("Submit", "Review and Apply", "Discard All", "Discard All")
 		},
+		"2 a fence password in two tabs": func(a, b *user) {
+			for i, u := range []*user{a, b} {
+				u.inShop("fences")
+				u.click("Edit: ZVMPOWER")
+				u.fill("SMAPI Password", fmt.Sprint("CHANGED", i))
+			}
+			b.click("Submit")
+			a.click("Submit")
+			a.seeAtLabel("SMAPI Password", "Somebody else has changed it")
+			a.discardOne()
+		},
 		"3 a restore beside another change": func(a, b *user) {
 			a.inShop("versions/1")
 			a.click("Restore This Version")
@@ -147,6 +158,12 @@ func TestInputIsNeverLost(t *testing.T) {
 			a.fill("IP Address", "172.17.16.203", "Netmask Bits (optional)", "99")
 			a.click("Submit")
 			a.seeAtLabel("Netmask Bits", "up to 32")
+			a.inShop("services/storefront")
+			a.click("Edit")
+			a.do("unfoldAll")
+			a.fill("Maximum Number of Restart Failures", "-5")
+			a.click("Submit")
+			a.seeAtLabel("Maximum Number of Restart Failures", "not negative")
 			a.open(a.luci + "/create")
 			a.fill("Cluster Name", "my cluster")
 			a.click("Create Cluster")
@@ -184,6 +201,18 @@ func TestSuccessIsReal(t *testing.T) {
 			a.fill("Service Name", "extra", "Script", "/bin/true", "Command", "/opt/extra/check")
 			a.click("Dry Run")
 			a.seeAtLabel("Command", "/opt/extra/check is missing")
+			a.click("Add and Start")
+			a.seeAtLabel("Command", "/opt/extra/check is missing")
+			if got := a.valueOf(`document.querySelector("[aria-invalid]").value`); got != "/opt/extra/check" {
+				a.Errorf("after the refusal, the field has %q", got)
+			}
+		},
+		"3 a warning in Review": func(a, _ *user) {
+			a.inShop("edit/fence?type=fence_zvmip")
+			a.fill("Name", "IDLE", "SMAPI Host", "172.17.16.254", "SMAPI User", "CMANAGER", "SMAPI Password", "OTHER")
+			a.click("Submit", "Review and Apply")
+			a.see(`^(?!.*(cluster\.conf:\d|/cluster/|IDLE is not used.*IDLE is not used)).*IDLE is not used`)
+			a.discardOne()
 		},
 		"4 double clicks": func(a, _ *user) {
 			a.inShop("edit/fence?type=fence_zvmip")

@@ -96,7 +96,9 @@ func (u *user) tour() {
 	u.click("Compact")
 	u.examine("Compact overview")
 	u.click("Logs", "Node Logs")
-	u.see("SHOP3 rgmanager Service service:payments started")
+	u.see("^(?!.*Executing .{0,80} status).*SHOP3 rgmanager Service service:payments started")
+	u.visit("SHOP/logs?q=fence+SHOP3") // The start of SHOP3 has pushed that line off the first page.
+	u.see("fence SHOP3 success")
 	u.click("Fencing", "Settings", "Config", "Network", "Second Link", "Logging", "Quorum Device", "History",
 		"Version 1", "Nodes", "Add Nodes", "Cancel", "SHOP1", "Edit", "Cancel", "Edit: SHOP1", "Cancel", "Connect")
 }
@@ -215,7 +217,7 @@ func (u *user) addQuorumDisk() {
 	u.see("3 votes, 2 needed, with the quorum disk")
 }
 
-// sameByCCS has the steps since Create, for ccs.
+// sameByCCS has the steps since Create, for ccs. That must be told the defaults that luci gives a new service.
 const sameByCCS = `--addfencedev ZVMPOWER agent=fence_zvmip ipaddr=172.17.16.254 login=CMANAGER passwd=SECRET
 --addmethod ZVMFENCE CNODE1
 --addmethod ZVMFENCE CNODE2
@@ -227,10 +229,11 @@ const sameByCCS = `--addfencedev ZVMPOWER agent=fence_zvmip ipaddr=172.17.16.254
 --addfailoverdomain ZHA_FAILOVER nofailback
 --addfailoverdomainnode ZHA_FAILOVER CNODE1
 --addfailoverdomainnode ZHA_FAILOVER CNODE2
---addservice ZHA_WEBSERVICE recovery=relocate domain=ZHA_FAILOVER
+--addservice ZHA_WEBSERVICE hardrecovery=1 stop_timeout=90 recovery=relocate domain=ZHA_FAILOVER
 --addsubservice ZHA_WEBSERVICE apache ref=ZHA-WEB
 --addsubservice ZHA_WEBSERVICE clusterfs ref=ZHA-GFS
 --addsubservice ZHA_WEBSERVICE ip ref=172.17.16.3/24
+--addsubservice ZHA_WEBSERVICE healthcheck url=http://:80/ status=200-399,401-405
 --setcman expected_votes=3
 --setquorumd label=QDISK
 `
