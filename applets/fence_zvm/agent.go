@@ -9,6 +9,7 @@
 //	verify.go    rules out a misspelt name, and an SSI member that was not asked
 //	activate.go  switches a guest on
 //	open.go      keeps a request with an unknown fate from hitting the next boot
+//	slow.go      keeps fencing going while requests wait in SMAPI's queue
 //	monitor.go   tests whether a device could fence
 //	device.go    makes the SMAPI calls that the core asks for
 //	directory.go keeps a directory manager that sleeps from using up SMAPI's workers
@@ -283,7 +284,7 @@ func (r *request) clients(env platform.Env, trace func(direction byte, data []by
 	login, shell, _ := r.limits(env)
 	var first *smapi.FirstLogin
 	if r.values.Bool(agentproto.SingleLogin) {
-		first = smapi.NewFirstLogin()
+		first = smapi.NewFirstLogin(shell)
 	}
 	for _, dialer := range r.dialers {
 		out = append(out, &smapi.Client{
@@ -373,7 +374,7 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		// A refused connection is tried again for this long. The limit comes from the options, and not from login and
 		// shell, so that disable_timeout does not lengthen it: the agent's caller may have other devices to try.
 		FirstAnswerLimit: v.Limit("login_timeout") + v.Limit("shell_timeout"),
-		CallLimit:        login + shell, PowerTimeout: power,
+		AnswerLimit:      shell, CallLimit: login + shell, PowerTimeout: power,
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
 		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
 		Unreachable: UnreachableOf(v.Text("ssi_unreachable")), AllSystems: v.Bool(AllSystems),

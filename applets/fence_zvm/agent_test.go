@@ -609,7 +609,7 @@ func TestAgent_LimitFactor(t *testing.T) {
 	for factor, want := range map[string]int{"1": 1, "2": 1, "4": 0} {
 		synctest.Test(t, func(t *testing.T) {
 			cfg := zvmtest.Config("CNODE1")
-			f, err := zvmsim.ParseFault("do=stall-id,delay=12s")
+			f, err := zvmsim.ParseFault("do=stall-id,delay=22s")
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -92,7 +92,9 @@ type Plan struct {
 	// FirstAnswerLimit is how long the first answer of a member may take, with
 	// repeated calls; a call whose own limit is longer may take more.
 	FirstAnswerLimit time.Duration
-	// CallLimit bounds one call.
+	// AnswerLimit is when a status query without an answer is sent again. Its answer still counts if it comes later.
+	AnswerLimit time.Duration
+	// CallLimit bounds one call. A status query and a power request may get more.
 	CallLimit time.Duration
 	// PowerTimeout bounds the time from the first answer until the guest is
 	// off, and again until it is on.
@@ -122,6 +124,8 @@ type Call struct {
 	Param string
 	// Limit bounds the call; it ends before the core's own deadline does.
 	Limit time.Duration
+	// Patient says that the answer is wanted for all of Limit, even if the shell has a shorter limit for an exchange.
+	Patient bool
 	// Repeats says that z/VM has accepted an earlier order, which has shown no effect. If z/VM accepts this one too,
 	// one of the two may hit the next boot, so the request stays open in the ledger.
 	Repeats bool
@@ -184,9 +188,13 @@ type member struct {
 	askedAt time.Time
 	// pending is the call in flight. Its ID is 0 if there is none.
 	pending Call
-	// overdue is a power request in flight that is older than resendAfter. Its ID is 0 if there is none.
-	overdue Call
-	// sentAt is when the newest call was sent.
+	// overdue is a power request in flight that was set aside. Its ID is 0 if there is none.
+	overdue sentCall
+	// unanswered are the status queries that were set aside since the last answer, and since any other call.
+	unanswered []sentCall
+	// slowest is the longest time that an answer has taken.
+	slowest time.Duration
+	// sentAt is when the pending call was sent, or else the last one.
 	sentAt time.Time
 	// nextCallAt is when the member may be called again.
 	nextCallAt time.Time
@@ -394,10 +402,7 @@ func (c *Core) answer(now time.Time, a *Answer) {
 	}
 	for i := range c.members {
 		m := &c.members[i]
-		if m.overdue.ID == a.ID && a.ID != 0 {
-			// This drops a status query that is in flight: z/VM may have answered it before the request took effect.
-			m.pending, m.overdue = m.overdue, Call{}
-		}
+		c.takeBack(i, a)
 		if m.pending.ID == a.ID && a.ID != 0 {
 			call := m.pending
 			m.pending = Call{}
@@ -446,6 +451,7 @@ func (c *Core) answerMember(now time.Time, i int, call Call, a *Answer) {
 		c.allOffAt = time.Time{} // A second round that has begun without this member must begin again.
 	}
 	m.answered = true
+	c.noteAnswer(now, m)
 	res := result{call.Function, a.Return, a.Reason}
 	switch call.Function {
 	case smapi.ImageStatusQuery:
@@ -625,10 +631,7 @@ func (c *Core) nextWake(now time.Time) time.Time {
 		if polled {
 			wakeAt(m.nextCallAt)
 		}
-		// A power request that has no answer by then is set aside, so that polling can go on.
-		if due := m.sentAt.Add(resendAfter); m.pending.powerAction() != "" && due.Before(at) {
-			at = due
-		}
+		wakeAt(m.sentAt.Add(c.patience(m)))
 		if !m.answered {
 			wakeAt(c.begunAt.Add(c.plan.FirstAnswerLimit))
 			wakeAt(m.sentAt.Add(SilentAfter))
@@ -644,7 +647,11 @@ func (c *Core) call(now time.Time, i int, acts *Actions, function, param string)
 		m.pause = min(firstPause, c.plan.PollInterval)
 	}
 	m.pending, m.sentAt = c.newCall(now, i, function, c.plan.Guest, param), now
+	m.pending.Patient = c.patience(m) > 0
 	m.pending.Repeats = m.forced && m.pending.IsOrder()
+	if function != smapi.ImageStatusQuery {
+		m.unanswered = nil // Their answers would take the place of this call.
+	}
 	if !m.answered && c.plan.CallLimit <= c.plan.FirstAnswerLimit {
 		// A call to a member that has never answered ends with FirstAnswerLimit, or soon after. That does not apply if
 		// CallLimit is the longer one, as with the option disable_timeout, which leaves the limits to the agent's
@@ -661,7 +668,12 @@ func (c *Core) newCall(now time.Time, i int, function, target, param string) Cal
 	case smapi.ImageConsoleGet:
 		limit = min(limit, consoleLimit)
 	case smapi.ImageDeactivate, smapi.ImageRecycle, smapi.ImageActivate:
-		limit = max(limit, c.plan.PowerTimeout*3/4) // The last quarter is for a second request.
+		// The last quarter is for a second request.
+		limit = max(limit, c.plan.PowerTimeout*3/4, (queueGrowth+1)*c.members[i].slowest)
+	case smapi.ImageStatusQuery:
+		if c.members[i].answered {
+			limit = max(limit, c.plan.PowerTimeout)
+		}
 	}
 	return Call{
 		ID: c.lastID, Member: i, Function: function, Target: target, Param: param,

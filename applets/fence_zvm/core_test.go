@@ -603,6 +603,7 @@ func TestCore_NeverLies(t *testing.T) {
 		w.faults = rapid.SliceOfN(rapid.Custom(drawFault), 0, 12).Draw(t, "faults")
 		p := w.plan(rapid.SampledFrom([]string{agentproto.Off, agentproto.Reboot, agentproto.On, agentproto.Status}).
 			Draw(t, "action"))
+		p.AnswerLimit = time.Duration(rapid.IntRange(1, 10).Draw(t, "shell_timeout")) * time.Second
 		p.Cycle = rapid.Bool().Draw(t, "cycle")
 		p.Console = rapid.Bool().Draw(t, "console")
 		p.Verify = rapid.SampledFrom([]Verify{VerifyAuto, VerifyAlways, VerifyNever, VerifyDevice}).Draw(t, "verify")

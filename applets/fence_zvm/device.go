@@ -101,7 +101,7 @@ func (d *device) send(ctx context.Context, call Call) Answer {
 	defer cancel()
 	client := *d.clients[call.Member]
 	// A power request gets more time, because only its answer shows that z/VM will not execute it later.
-	if call.powerAction() != "" {
+	if call.Patient || call.powerAction() != "" {
 		client.ExchangeLimit = max(client.ExchangeLimit, min(call.Limit, unlimitedExchange))
 	}
 	ended := call.Record(d.ledger, min(call.Limit, client.ExchangeLimit))

@@ -72,19 +72,6 @@ func (c Call) staysOpen(a Answer) bool {
 	return smapi.Classify(c.Function, a.Return, a.Reason) == smapi.Started
 }
 
-// setAsideOverdue moves each power request that has had no answer for resendAfter from pending to overdue. A member
-// has only one pending call, so this lets the core poll the guest's status while it keeps waiting for the answer.
-func (c *Core) setAsideOverdue(now time.Time) {
-	for i := range c.members {
-		if m := &c.members[i]; m.pending.powerAction() != "" && now.Sub(m.sentAt) >= resendAfter {
-			// The logon may take effect although its answer never comes.
-			c.activated = c.activated || m.pending.Function == smapi.ImageActivate
-			m.overdue, m.pending = m.pending, Call{}
-			m.power = guestUnknown
-		}
-	}
-}
-
 // awaitsAnswer reports whether the core stays in stageOff to wait for the answer to an overdue order. With DeferOn it
 // does not: services are waiting for the result, and the ledger holds back the later logon.
 func (c *Core) awaitsAnswer(now time.Time) bool {

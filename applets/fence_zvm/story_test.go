@@ -97,7 +97,7 @@ func cycle(_ *world, p *Plan)     { p.Cycle = true }
 func ignore(_ *world, p *Plan)    { p.Unreachable = UnreachableIgnored }
 func strict(_ *world, p *Plan)    { p.Unreachable = UnreachableFails }
 func console(_ *world, p *Plan)   { p.Console = true }
-func patient(_ *world, p *Plan)   { p.CallLimit = time.Minute }
+func patient(_ *world, p *Plan)   { p.AnswerLimit, p.CallLimit = time.Minute, time.Minute }
 func elsewhere(w *world, _ *Plan) { w.elsewhere = true }
 
 // down sets the states that SSI_Query gives.
@@ -140,9 +140,10 @@ func TestStories_Off(t *testing.T) {
 			"0s Status_Query@2, 10s *member ZVM2: *120/0*"},
 		{"a guest that stays on is a time-out, whoever is silent", "off", "closed | on", stuck,
 			"0s Deactivate@2, 20s *power OFF: ZVM1: *refused*"},
-		{"a call that never ends is no answer", "off", "off; Status: hang", nil,
+		{"a call that never ends is no answer", "off", "off; Status: hang", patient,
 			"30s Connection timed out: no answer on guest CNODE1"},
-		{"an error says more than that", "off", "closed | off; Status: hang", nil, "30s Unable to connect*: ZVM1: *"},
+		{"an error says more than that", "off", "closed | off; Status: hang", patient,
+			"30s Unable to connect*: ZVM1: *"},
 
 		{"the console output is noted", "off", "on", console,
 			"0s Console_Get, 0s the console output *, 0s Deactivate, 1s ok"},

@@ -122,7 +122,7 @@ func (c *Core) startVerify(now time.Time) {
 	for i := range c.members {
 		// This stage does not wait for a late power request. Only the ledger, which records the requests that may
 		// still take effect, has to know of its answer.
-		c.members[i].overdue = Call{}
+		c.members[i].overdue = sentCall{}
 		if !c.members[i].excused {
 			d.systemQuestions = append(d.systemQuestions, question{smapi.SSIQuery, "ALL", i})
 			if first < 0 {

@@ -103,7 +103,7 @@ func (w *world) plan(action string) Plan {
 	p := Plan{
 		Action: action, Guest: "CNODE1", ForceTime: "IMMED",
 		FirstAnswerLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
-		PollInterval: time.Second, OnAttempts: 1,
+		AnswerLimit: 10 * time.Second, PollInterval: time.Second, OnAttempts: 1,
 	}
 	if action == agentproto.On {
 		p.OnAttempts = 2

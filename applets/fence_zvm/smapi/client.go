@@ -110,7 +110,7 @@ func (c *Client) Do(ctx context.Context, req Request) (Response, error) {
 	// The call connects before it waits for its turn, so that a system that is down does not delay the other calls.
 	// The wait does not count toward the limit of the exchange.
 	x.removeLimit()
-	leave, refusal, err := c.FirstLogin.enter(ctx)
+	leave, refusal, err := c.FirstLogin.enter(ctx, c.Clock)
 	switch {
 	case err != nil:
 		return Response{}, x.fail(ErrConnect, expiry(ctx, x.limit))

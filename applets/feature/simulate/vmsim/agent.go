@@ -86,7 +86,7 @@ func (h *Hypervisor) StartAgent(m Machine, in Input, caller Caller, done func(zv
 			ForceTime:        smapi.Immediate,
 			MissingAsOff:     true,
 			FirstAnswerLimit: 10 * time.Second, CallLimit: 10 * time.Second, PowerTimeout: 20 * time.Second,
-			PollInterval: time.Second, OnAttempts: 1,
+			AnswerLimit: 5 * time.Second, PollInterval: time.Second, OnAttempts: 1,
 			Unreachable: in.Unreachable, DeferOn: in.DeferOn, Race: in.Race,
 		}, caller.Ledger)}
 	// The start of a process takes a moment.
