@@ -68,7 +68,7 @@ func TestManual(t *testing.T) {
 	const want = `<cluster name="c" config_version="4">
 <quorumd label="QDISK"><heuristic program="ping -c1 gw"/></quorumd>
 <cman expected_votes="3"/>
-<totem knet_ping_interval="200"/>
+<totem seqno_unchanged_const="10" miss_count_const="3"/>
 <clusternodes>
 <clusternode name="CNODE1" nodeid="1">
 <fence><method name="ZVMFENCE"><device name="ZVMPOWER" port="CNODE1"/></method></fence></clusternode>

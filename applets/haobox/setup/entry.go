@@ -20,9 +20,14 @@ import (
 const (
 	// deviceName is the name of the first fence device, and of the secret with its password.
 	deviceName = "fence"
-	// pingInterval is knet_ping_interval in milliseconds: the shortest that knet's timer allows. With corosync's
-	// default, the cluster hears a new node only after up to half the token timeout.
-	pingInterval = "200"
+	// idleRounds is seqno_unchanged_const: how often the token goes round after the last message. corosync's 30 are a
+	// large part of what an idle node costs. It stands in cluster.conf because all nodes must agree on it, whatever
+	// their release: one with a higher value does not wake the resting token, so each of its messages waits.
+	idleRounds = "10"
+	// missRounds is miss_count_const: after how many of those a node asks for a message that it lacks. corosync's 5
+	// are for switches that delay multicast, which knet does not use. The other rounds are enough for several
+	// retransmissions, and for the end of a change of the membership.
+	missRounds = "3"
 )
 
 // Entry is what cluster.conf says about a new node.
@@ -119,7 +124,7 @@ func (e Entry) FencedLike(conf *config.Config, inviter string) string {
 // Without an agent, the node gets an empty fence element, which says that its fencing is still missing.
 func firstConf(name, agent string, e Entry) (*xmldoc.Document, Passwords, error) {
 	doc := xmldoc.New(config.Path, xmldoc.NewElement("cluster", "name", name, "config_version", "0"))
-	doc.Root.Append(xmldoc.NewElement("totem", "knet_ping_interval", pingInterval))
+	doc.Root.Append(xmldoc.NewElement("totem", "seqno_unchanged_const", idleRounds, "miss_count_const", missRounds))
 	node, err := e.addTo(doc, 1)
 	if err != nil {
 		return nil, nil, err
