@@ -1,51 +1,55 @@
 // This file lets fenced notice a silent member before corosync's token timeout. corosync counts the heartbeats that it
-// receives from each node, and fenced polls these counters.
+// receives from each node, and fenced polls these counters. A reading costs more than a heartbeat, so there is only
+// one for each, just after it is due.
 
 package fenced
 
 import "time"
 
+// These times are our choice.
 const (
-	// HeartbeatPoll is how often the heartbeats of the other members are counted. It is corosyncconf.PingInterval.
-	HeartbeatPoll = 200 * time.Millisecond
-	// SlowHeartbeatPoll takes its place while a hypervisor reports failures, so that a cluster at rest wakes up less
-	// often. Silence is then only the fallback for a lost report. The value is our choice.
+	// HeartbeatPoll is the time between two readings while a heartbeat is awaited.
+	HeartbeatPoll = 100 * time.Millisecond
+	// SlowHeartbeatPoll is the least pause after a heartbeat while a hypervisor reports failures. Silence is then only
+	// the fallback for a failure without a report.
 	SlowHeartbeatPoll = time.Second
+	// HeartbeatGrace is how late a heartbeat may be, as on a busy machine.
+	HeartbeatGrace = 150 * time.Millisecond
+	// readingLead is by how much each reading comes earlier after its heartbeat than the one before. When one comes
+	// too early, the next is a poll later. So the readings stay close behind the heartbeats, however the timers drift.
+	readingLead = 10 * time.Millisecond
 )
 
-// changesToLearn is how many changes of a counter are needed to know the gap between two heartbeats. The first change
-// is only the first reading, and the second comes after a part of a gap. The third ends a whole gap.
-const changesToLearn = 3
-
-// SilenceDetector finds out that a node has missed a heartbeat, from a counter of heartbeats that is read at regular
-// times. It learns how many readings lie between two heartbeats, because corosync.conf need not be ours. It counts
-// readings and not time, so a pause of this node is no silence of the other. The zero value is ready for use.
-type SilenceDetector struct {
-	// count is the last reading.
-	count uint64
-	// readings is the number of readings since the counter last changed.
-	readings int
-	// changes is how often the counter has changed, up to changesToLearn.
-	changes int
-	// gaps are the last two distances between changes, in readings. The shorter one counts: the other may have been
-	// a silence.
-	gaps [2]int
+// HeartbeatPace says how a counter of heartbeats is read.
+type HeartbeatPace struct {
+	// Interval is the longest time between two heartbeats.
+	Interval time.Duration
+	// Poll is the pause after a reading without a new heartbeat, and Rest the least pause after one with.
+	Poll, Rest time.Duration
 }
 
-// Observe takes a reading. It returns for how many readings the counter has stood still if a heartbeat is overdue,
-// and 0 otherwise.
-func (s *SilenceDetector) Observe(count uint64) (silentReadings int) {
-	s.readings++
-	if count != s.count {
-		s.gaps = [2]int{s.gaps[1], s.readings}
-		if s.changes < changesToLearn {
-			s.changes++
-			s.gaps[0] = s.readings // The earlier distances were not whole gaps, so they must not count.
-		}
-		s.count, s.readings = count, 0
+// SilenceDetector finds out that a node has missed a heartbeat, and says when to read its counter. It adds up the
+// pauses that it has asked for and reads no clock, so a pause of this node is no silence of the other. The zero value
+// is ready for use.
+type SilenceDetector struct {
+	// count is the last reading, and pause the time after it. pause is 0 before the first.
+	count uint64
+	pause time.Duration
+	// heard says that the counter was seen to change, which was unchangedFor ago.
+	heard        bool
+	unchangedFor time.Duration
+}
+
+// Observe takes a reading, and returns the pause until the next. silence is for how long the counter has stood still
+// if a heartbeat is overdue, and 0 otherwise.
+func (s *SilenceDetector) Observe(count uint64, pace HeartbeatPace) (silence, pause time.Duration) {
+	changed := s.pause > 0 && count != s.count
+	s.count, s.unchangedFor, s.pause = count, s.unchangedFor+s.pause, pace.Poll
+	if changed {
+		s.heard, s.unchangedFor, s.pause = true, 0, max(pace.Interval-readingLead, pace.Rest)
 	}
-	if s.changes < changesToLearn || s.readings <= min(s.gaps[0], s.gaps[1]) {
-		return 0
+	if !s.heard || s.unchangedFor < pace.Interval+HeartbeatGrace {
+		return 0, s.pause
 	}
-	return s.readings
+	return s.unchangedFor, s.pause
 }

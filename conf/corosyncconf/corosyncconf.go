@@ -251,14 +251,11 @@ func (t *translator) link(link int) {
 		if port != 0 && port != defaultPort {
 			t.key("mcastport", port)
 		}
-		t.key("knet_ping_interval", cmp.Or(t.c.Totem.PingInterval, min(PingInterval, timeout/2)).Milliseconds())
+		t.key("knet_ping_interval", linkPingInterval(t.c, timeout).Milliseconds())
 		t.key("knet_ping_timeout", timeout.Milliseconds())
+		t.key("knet_pong_count", pongCount)
 	})
 }
-
-// PingInterval is the default time between two of knet's heartbeats, and the shortest that knet's timer allows. fenced
-// uses the heartbeats to notice that a node is silent. A node that starts is noticed after two of them.
-const PingInterval = 200 * time.Millisecond
 
 // LinkTimeout returns the time after which knet gives a silent link up and uses another: a fifth of the token, but not
 // less than corosync has for a token of one second. A link that has just come up gets more time from knet itself.

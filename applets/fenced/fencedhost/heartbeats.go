@@ -8,6 +8,7 @@ package fencedhost
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -30,7 +31,8 @@ const readingCost = 25 * time.Millisecond
 type heartbeatPlan struct {
 	peers []cluster.NodeID
 	links int
-	every time.Duration
+	// pace lacks the Interval, which the running corosync tells.
+	pace fenced.HeartbeatPace
 }
 
 // updateHeartbeats gives the watcher a new plan after a change of the fence domain, of the voters or of the
@@ -40,16 +42,17 @@ func (h *daemonHost) updateHeartbeats(domain api.FenceDomain) {
 		return // The daemon is still starting, or its engine has no heartbeats.
 	}
 	conf := h.d.Conf()
-	plan := heartbeatPlan{links: len(corosyncconf.Ports(conf)), every: fenced.SlowHeartbeatPoll}
+	plan := heartbeatPlan{links: len(corosyncconf.Ports(conf))}
 	if conf.FenceDaemon.Events && domain.Joined {
 		isSelf := func(id cluster.NodeID) bool { return id == h.engine.Local().ID }
 		plan.peers = slices.DeleteFunc(slices.Clone(domain.Members), isSelf)
 	}
+	least := time.Duration(len(plan.peers)*plan.links) * readingCost
+	plan.pace = fenced.HeartbeatPace{Poll: max(fenced.HeartbeatPoll, least), Rest: least}
 	// With a voter, silence is only the fallback for a lost report, so the slow rate is enough.
-	if len(plan.peers) > 0 && !h.Core().HasVoter() {
-		plan.every = fenced.HeartbeatPoll
+	if h.Core().HasVoter() {
+		plan.pace.Rest = max(fenced.SlowHeartbeatPoll, least)
 	}
-	plan.every = max(plan.every, time.Duration(len(plan.peers)*plan.links)*readingCost)
 	h.heartbeats.loop.Post(func() { h.heartbeats.follow(plan) })
 }
 
@@ -59,63 +62,75 @@ func (h *daemonHost) watchHeartbeats() {
 		return
 	}
 	links := engine.NewLinks(corosync.Config{Limit: fenced.AskLimit})
-	context.AfterFunc(h.ctx, links.Close)
-	h.heartbeats = &heartbeatWatcher{h: h, loop: daemon.StartLoop(h.ctx, h.d.Env.Clock), links: links}
+	settings := engine.NewConfigCache(corosync.Config{Limit: fenced.AskLimit})
+	context.AfterFunc(h.ctx, func() { links.Close(); settings.Close() })
+	h.heartbeats = &heartbeatWatcher{
+		h: h, loop: daemon.StartLoop(h.ctx, h.d.Env.Clock), links: links, settings: settings,
+		watched: map[cluster.NodeID]bool{},
+	}
 	h.updateHeartbeats(h.Core().Info())
 }
 
 // heartbeatWatcher has a loop of its own, because corosync may be slow to answer. It has to poll: corosync tells its
 // trackers about the counters only every 1.5 s.
 type heartbeatWatcher struct {
-	h     *daemonHost
-	loop  *daemon.Loop
-	links engine.Links
+	h        *daemonHost
+	loop     *daemon.Loop
+	links    engine.Links
+	settings *engine.ConfigCache
 
 	// These belong to the loop.
 	plan heartbeatPlan
-	// scheduled says that the timer for the next poll is set.
-	scheduled bool
-	peers     map[cluster.NodeID]*fenced.SilenceDetector
+	// interval is the time between two heartbeats, or 0 if that is not known. It comes from the running corosync,
+	// because corosync.conf need not be ours, and an update takes effect only when corosync reads it.
+	interval time.Duration
+	// watched has the peers whose next reading is scheduled. It is true for those whose last one has worked.
+	watched map[cluster.NodeID]bool
 	// visible says that the counters of at least one peer could be read. The core is told of each change.
 	visible bool
 }
 
-// follow takes a plan for the next poll. A timer that is set stays, because the readings must come at regular times.
+// follow takes a plan for the next readings. A timer that is set stays, because it is in step with the heartbeats.
 func (w *heartbeatWatcher) follow(plan heartbeatPlan) {
 	w.plan = plan
-	if w.scheduled || len(plan.peers) == 0 {
-		return
+	for _, id := range plan.peers {
+		if _, scheduled := w.watched[id]; !scheduled {
+			w.poll(id, &fenced.SilenceDetector{})
+		}
 	}
-	w.scheduled = true
-	w.loop.After(plan.every, func() {
-		w.scheduled = false
-		w.poll()
-		w.follow(w.plan)
-	})
 }
 
-// poll reads the counters of all peers once.
-func (w *heartbeatWatcher) poll() {
-	plan, before := w.plan, w.peers
-	w.peers = make(map[cluster.NodeID]*fenced.SilenceDetector, len(plan.peers))
-	for _, id := range plan.peers {
-		count, known := w.count(id, plan.links)
-		if !known {
-			continue
-		}
-		p := before[id]
-		if p == nil {
-			p = &fenced.SilenceDetector{}
-		}
-		w.peers[id] = p
-		if silentPolls := p.Observe(count); silentPolls > 0 {
-			// Each poll reports it again: the core switches a node off only on a report that has just come.
-			silence := time.Duration(silentPolls) * plan.every
-			vote := fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: silence}
-			w.h.d.Loop.Post(func() { w.h.finder.noteSilence(id, silence); w.h.Vote(vote) })
-		}
+// poll reads the counters of a peer, and goes on doing so while the plan has it.
+func (w *heartbeatWatcher) poll(id cluster.NodeID, detector *fenced.SilenceDetector) {
+	defer w.tellVisible()
+	if !slices.Contains(w.plan.peers, id) {
+		delete(w.watched, id)
+		return
 	}
-	visible := len(w.peers) > 0
+	_, running, err := w.settings.Read(w.h.ctx)
+	if err == nil {
+		w.interval = running.PingInterval()
+	}
+	count, known := w.count(id, w.plan.links)
+	w.watched[id] = known && w.interval > 0
+	if !w.watched[id] {
+		w.loop.After(fenced.SlowHeartbeatPoll, func() { w.poll(id, &fenced.SilenceDetector{}) })
+		return
+	}
+	pace := w.plan.pace
+	pace.Interval = w.interval
+	silence, pause := detector.Observe(count, pace)
+	if silence > 0 {
+		// Each poll reports it again: the core switches a node off only on a report that has just come.
+		vote := fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: silence, Interval: w.interval}
+		w.h.d.Loop.Post(func() { w.h.finder.noteSilence(id, silence); w.h.Vote(vote) })
+	}
+	w.loop.After(pause, func() { w.poll(id, detector) })
+}
+
+// tellVisible tells the core when the heartbeats become visible or invisible.
+func (w *heartbeatWatcher) tellVisible() {
+	visible := slices.Contains(slices.Collect(maps.Values(w.watched)), true)
 	if visible != w.visible {
 		w.visible = visible
 		w.h.d.Loop.Post(func() { w.h.Step(fencing.Heartbeats{Visible: visible}) })

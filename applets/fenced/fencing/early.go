@@ -56,8 +56,9 @@ type Vote struct {
 	Spare int
 	// Lease takes the place of WatchLease if it is not 0.
 	Lease time.Duration
-	// SilentFor is how long the node has been silent, with VoteSilent.
-	SilentFor time.Duration
+	// SilentFor is the time since the node's last heartbeat, with VoteSilent. It may have run for one more Interval,
+	// which is the time between two heartbeats.
+	SilentFor, Interval time.Duration
 }
 
 func (Vote) event() {}
@@ -196,7 +197,7 @@ func (ef *earlyFencer) addSuspect(v Vote) {
 	if v.Verb == VoteSilent {
 		// An "off" can be believed only from devices that have lately called this running node "on".
 		s.silent = ef.statusIsProven(v.Node)
-		s.timeout.silentFor, s.timeout.reportedAt = v.SilentFor, ef.now
+		s.timeout.silentFor, s.timeout.reportedAt = v.SilentFor-v.Interval, ef.now
 		return
 	}
 	if s.voter == "" {

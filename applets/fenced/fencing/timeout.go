@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// silenceMargin is added to the token timeout: a node falls silent up to one heartbeat after its last one.
-	silenceMargin = 200 * time.Millisecond
 	// agentLead is how long before its order the agent starts. Our choice: five calls to z/VM. The side that is to win
 	// a fence race starts twice as early.
 	agentLead = 3 * time.Second
@@ -57,7 +55,7 @@ func (Witnessed) event()     {}
 
 // timeout is the fencing of one silent suspect.
 type timeout struct {
-	// silentFor is the length of the silence, as of its last report at reportedAt.
+	// silentFor is the least length of the silence, as of its last report at reportedAt.
 	silentFor  time.Duration
 	reportedAt time.Time
 	// tried says that the one attempt has begun. run is its Run until it ends.
@@ -83,7 +81,7 @@ type openOrder struct {
 
 // silenceLimit returns how long a node may be silent.
 func (ef *earlyFencer) silenceLimit(id cluster.NodeID) time.Duration {
-	return ef.cfg.Token + ef.configuredNode(id).Delay + silenceMargin
+	return ef.cfg.Token + ef.configuredNode(id).Delay
 }
 
 // fencesAtTimeout reports whether some node may fence a suspect before corosync has dropped it. A delay after a

@@ -10,8 +10,12 @@ import (
 	"github.com/haobox/haobox/internal/cluster"
 )
 
-// overdue is a silence that is longer than the rig's token timeout.
-const overdue = 7*time.Second + silenceMargin
+const (
+	// heartbeat is the time between two heartbeats.
+	heartbeat = 800 * time.Millisecond
+	// overdue is how long after its last heartbeat a node has surely been silent for the rig's token timeout.
+	overdue = 7*time.Second + heartbeat
+)
 
 func withMajority(c *Config) { c.Quorum = len(c.Nodes)/2 + 1 }
 
@@ -56,7 +60,7 @@ func (r *rig) wantWay(want api.RaceWay) {
 func (r *rig) misses(by, id cluster.NodeID, d time.Duration) {
 	r.t.Helper()
 	r.still = true
-	r.tell(by, Vote{Verb: VoteSilent, Node: id, Spare: 1, SilentFor: d})
+	r.tell(by, Vote{Verb: VoteSilent, Node: id, Spare: 1, SilentFor: d, Interval: heartbeat})
 	r.wait(stallTime)
 	r.did = slices.DeleteFunc(r.did, func(line string) bool { return line[3:7] == "look" })
 }

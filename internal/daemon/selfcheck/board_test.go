@@ -2,6 +2,7 @@ package selfcheck
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -149,7 +150,7 @@ func TestLossMeter(t *testing.T) {
 		"a fifth is lost":            {[]uint64{12, 12, 12, 12, 12, 12}, 20},
 		"after an outage too":        {[]uint64{0, 0, 15, 12, 12, 12, 12, 12, 12}, 20},
 		"now and then one is lost":   {[]uint64{14, 15, 15, 14, 15, 15, 14, 15, 15, 14, 15, 15, 14, 15}, 2},
-		"it is repaired":             {[]uint64{11, 12, 12, 12, 12, 15, 15, 15, 15, 15, 15, 15, 15}, 0},
+		"it is repaired":             {append([]uint64{11, 12, 12, 12, 12}, slices.Repeat([]uint64{15}, 15)...), 0},
 	} {
 		var m LossMeter
 		sent, answered := uint64(1000), uint64(10)

@@ -2,15 +2,15 @@ package selfcheck
 
 import "slices"
 
-// All limits of a LossMeter are counted in readings, and are our choice. With a reading every 3 s, a link that loses
-// one frame in fifty is reported within a minute. A complete outage is not reported as loss: readings without any
-// answer do not count, which leaves only the two at its beginning and its end.
+// All limits of a LossMeter are counted in readings, and are our choice. With a reading of four heartbeats every
+// 3 s, a link that loses one frame in forty is reported within about two minutes. A complete outage is not reported as
+// loss: readings without any answer do not count, which leaves only the two at its beginning and its end.
 const (
 	// lossWindow is how many readings are remembered, and lossyReadings how many of them must show a loss.
-	lossWindow    = 20
+	lossWindow    = 40
 	lossyReadings = 5
 	// cleanReadings is how many readings in a row without a loss end the report.
-	cleanReadings = 7
+	cleanReadings = 14
 )
 
 // LossMeter finds out whether a link loses frames, from the numbers of heartbeats that were sent and answered on it.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/haobox/haobox/applets/fenced"
 	"github.com/haobox/haobox/applets/fenced/fencing"
+	"github.com/haobox/haobox/conf/corosyncconf"
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster"
 )
@@ -13,8 +14,13 @@ import (
 // fenced watches corosync's heartbeats (knet), so that it can suspect a silent node before the token timeout. This
 // file tells each simulated fenced of the members that it would no longer hear.
 
-// missedHeartbeats is how long after a fault fenced finds a heartbeat overdue, at the earliest.
-const missedHeartbeats = 2 * fenced.HeartbeatPoll
+const (
+	// heartbeat is the time between two simulated reports of a silence.
+	heartbeat = corosyncconf.PingTick
+	// missedHeartbeats is how long after a fault the first one comes, at the earliest. On average it then comes about
+	// as late as that of fenced.SilenceDetector.
+	missedHeartbeats = 2 * heartbeat
+)
 
 // seesHeartbeats reports whether the fence daemons of a run notice silence. In a Story with many random faults, they
 // do not.
@@ -31,7 +37,7 @@ func (w *world) noticeSilence() {
 		}
 		if w.seesHeartbeats() && w.cfg.Conf.FenceDaemon.Events {
 			d.silences++
-			d.reportSilenceIn(w.between(missedHeartbeats, missedHeartbeats+fenced.HeartbeatPoll))
+			d.reportSilenceIn(w.between(missedHeartbeats, missedHeartbeats+heartbeat))
 		}
 	}
 }
@@ -51,12 +57,14 @@ func (d *fencedProcess) reportSilenceIn(wait time.Duration) {
 		for _, id := range members {
 			if !w.sim.Hears(d.h.id, id) {
 				// As in fenced, polls are counted, so that a pause of this node is no silence of the other.
-				d.silentFor[id] = max(before[id]+fenced.HeartbeatPoll, missedHeartbeats)
-				d.Vote(fencing.Vote{Verb: fencing.VoteSilent, Node: id, SilentFor: d.silentFor[id]})
+				d.silentFor[id] = max(before[id]+heartbeat, missedHeartbeats)
+				d.Vote(fencing.Vote{
+					Verb: fencing.VoteSilent, Node: id, SilentFor: d.silentFor[id], Interval: heartbeat,
+				})
 			}
 		}
 		if len(d.silentFor) > 0 {
-			d.reportSilenceIn(fenced.HeartbeatPoll)
+			d.reportSilenceIn(heartbeat)
 		}
 	})
 }
