@@ -47,3 +47,22 @@ func TestLedger(t *testing.T) {
 		t.Errorf("%d links are left", len(links))
 	}
 }
+
+func TestLedger_AfterAKillAtTheRename(t *testing.T) {
+	t.Parallel()
+	const folder = "/run/haobox/fence-requests/"
+	env := platformtest.NewEnv(t)
+	v, err := agentproto.FromText(agentproto.CallerOptions, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	agentproto.NewLedger(env.Env, v).Note("topic", "guest", time.Second)
+	links, _ := env.FS.ReadDir(folder)
+	if err := env.FS.Rename(folder+links[0].Name(), folder+links[0].Name()+".new"); err != nil {
+		t.Fatal(err)
+	}
+	agentproto.NewLedger(env.Env, v).Note("topic", "guest", time.Hour)
+	if got := agentproto.NewLedger(env.Env, v).Remaining("topic", "guest"); got != time.Hour {
+		t.Errorf("the note lasts for %v", got)
+	}
+}
