@@ -33,6 +33,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // These limits of a report are our choice.
@@ -43,7 +44,6 @@ const (
 	packLimit   = 5 * time.Minute  // the whole
 	maxParallel = 4                // sources at a time: the machine has other things to do
 	maxGathered = 8 << 20          // bytes of each source: the last ones
-	maxSecrets  = 1 << 20          // bytes of a file with passwords
 )
 
 const (
@@ -135,7 +135,7 @@ func errIfUnreadable(file string, err error) error {
 		return nil
 	case errors.Is(err, fs.ErrPermission):
 		return fmt.Errorf("read %s to find the passwords to hide: run this command as root", file)
-	case errors.Is(err, platform.ErrTooLong):
+	case errors.Is(err, sizelimit.ErrExceeded):
 		return fmt.Errorf("read %s to find the passwords to hide: %w; shorten the file, or move it away", file, err)
 	}
 	return fmt.Errorf("read the passwords to hide: %w; make %s readable, or remove it", err, file)
@@ -272,7 +272,7 @@ func (c collector) readSecret(file string) (string, error) {
 		return "", err
 	}
 	defer f.Close()
-	text, err := platform.ReadAtMost(f, maxSecrets)
+	text, err := sizelimit.Settings.Read(f)
 	return string(text), err
 }
 
