@@ -16,6 +16,7 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // Issue is a finding with its place in the file.
@@ -142,10 +143,15 @@ func Parse(name string, text []byte) (*xmldoc.Document, error) {
 		return nil, &xmldoc.SyntaxError{Pos: doc.Root.Pos(), Path: "/", Err: errRoot,
 			Text: fmt.Sprintf("the root element is <%s>, not <cluster>", clip(doc.Root.Name))}
 	}
-	if err == nil {
-		readAgents(doc) // The agents say which attributes are secret, which must be known before any value is shown.
+	if err != nil {
+		return nil, err
 	}
-	return doc, err
+	if err := sizelimit.ConfigNodes.Check(len(descend(doc.Root, "clusternodes", "clusternode"))); err != nil {
+		list := doc.Root.Child("clusternodes")
+		return nil, &xmldoc.SyntaxError{Pos: list.Pos(), Path: list.Path(), Err: err}
+	}
+	readAgents(doc) // The agents say which attributes are secret, which must be known before any value is shown.
+	return doc, nil
 }
 
 // MaxIssues limits the findings that are kept, so that a file full of errors cannot
@@ -155,7 +161,9 @@ const MaxIssues = 1000
 // Validate checks a document against the grammar and then its parts against
 // each other. It reads the whole file and stops at nothing.
 func Validate(doc *xmldoc.Document, opt Options) *Report {
-	v := check(doc, opt)
+	v := newValidator(doc, opt)
+	v.forgets = true
+	v.run()
 	return &Report{Issues: v.shownIssues(), firstFatal: v.firstFatal()}
 }
 
@@ -164,10 +172,23 @@ func AllIssues(doc *xmldoc.Document, opt Options) []Issue { return placed(check(
 
 // check finds all issues, in the order of the file.
 func check(doc *xmldoc.Document, opt Options) *validator {
+	v := newValidator(doc, opt)
+	v.run()
+	return v
+}
+
+func newValidator(doc *xmldoc.Document, opt Options) *validator {
 	if opt.Rules == nil {
 		opt.Rules = resource.Builtin()
 	}
-	v := &validator{g: newGrammar(opt.Rules), opt: opt, doc: doc, asked: map[resource.OCFAgent]*resource.Rule{}}
+	return &validator{
+		g: newGrammar(opt.Rules), opt: opt, doc: doc, asked: map[resource.OCFAgent]*resource.Rule{},
+		allowedAttrs: map[*elemDef]string{}, allowedChildren: map[*elemDef]string{},
+	}
+}
+
+func (v *validator) run() {
+	doc := v.doc
 	if doc.Root.Name != "cluster" {
 		v.addSchema(doc.Root, "", wrongRoot(doc.Root), "cluster", doc.Root.Name)
 	} else {
@@ -175,26 +196,56 @@ func check(doc *xmldoc.Document, opt Options) *validator {
 		v.references()
 		v.contradictions()
 	}
+	v.sortIssues()
+}
+
+func (v *validator) sortIssues() {
 	slices.SortStableFunc(v.issues, func(a, b Issue) int { return cmp.Compare(a.elem.Offset(), b.elem.Offset()) })
-	return v
+}
+
+// forgetUnshown drops the issues that a Report will not have, and counts them in v.unshown. It keeps the first
+// MaxIssues in the order of the file, and the first fatal one of the others.
+func (v *validator) forgetUnshown() {
+	v.sortIssues()
+	kept := v.issues[:MaxIssues]
+	for _, i := range v.issues[MaxIssues:] {
+		if len(kept) == MaxIssues && i.isFatal() {
+			kept = append(kept, i)
+		} else {
+			v.unshown.add(i)
+		}
+	}
+	v.issues = kept
+}
+
+// tally stands for issues that are not shown. bad says that one of them is a problem, and schema that one of those
+// is a breach of the grammar.
+type tally struct {
+	count       int
+	bad, schema bool
+}
+
+func (t *tally) add(i Issue) {
+	bad := i.Level == finding.Bad
+	t.count, t.bad, t.schema = t.count+1, t.bad || bad, t.schema || (bad && i.Schema)
 }
 
 // shownIssues returns the first MaxIssues issues, with their places. One more issue stands for the rest, and is a
 // problem if any of them is.
 func (v *validator) shownIssues() []Issue {
-	list := v.issues
-	left := len(list) - MaxIssues
-	if left > 0 {
-		rest := Issue{Finding: finding.Finding{Level: finding.Warning}, elem: v.doc.Root}
-		rest.Text = fmt.Sprintf("%d more issues are not shown", left)
-		for _, i := range list[MaxIssues:] {
-			if i.Level == finding.Bad {
-				rest.Level, rest.Schema = i.Level, rest.Schema || i.Schema
-			}
-		}
-		list = append(list[:MaxIssues:MaxIssues], rest)
+	if len(v.issues) <= MaxIssues {
+		return placed(v.issues)
 	}
-	return placed(list)
+	left := v.unshown
+	for _, i := range v.issues[MaxIssues:] {
+		left.add(i)
+	}
+	rest := Issue{Finding: finding.Finding{Level: finding.Warning}, Schema: left.schema, elem: v.doc.Root}
+	rest.Text = fmt.Sprintf("%d more issues are not shown", left.count)
+	if left.bad {
+		rest.Level = finding.Bad
+	}
+	return placed(append(v.issues[:MaxIssues:MaxIssues], rest))
 }
 
 // placed fills in the Path and Pos of each issue, and returns the list.
@@ -213,6 +264,11 @@ type validator struct {
 	doc    *xmldoc.Document
 	issues []Issue
 	asked  map[resource.OCFAgent]*resource.Rule // caches the results of opt.OCF
+	// allowedAttrs and allowedChildren cache the texts that all issues about a kind of element share.
+	allowedAttrs, allowedChildren map[*elemDef]string
+	// forgets says that only the issues of a Report are needed. unshown counts those that have left v.issues.
+	forgets bool
+	unshown tally
 }
 
 // add records a finding about e, or about its attribute attr. found is a value
@@ -221,6 +277,9 @@ func (v *validator) add(level finding.Level, e *xmldoc.Element, attr, text, allo
 	i := Issue{Finding: finding.Finding{Level: level, Text: oneLine(text)}, Allowed: allowed, elem: e, attr: attr}
 	if len(found) > 0 {
 		i.Found, i.HasFound = clip(RedactValue(e.Name, attr, found[0])), true
+	}
+	if v.forgets && len(v.issues) >= 2*MaxIssues { // This comes first, because callers amend the last issue.
+		v.forgetUnshown()
 	}
 	v.issues = append(v.issues, i)
 }
@@ -300,7 +359,7 @@ func (v *validator) element(e *xmldoc.Element, d *elemDef) {
 		case def != nil:
 			v.meaningless(e, def, a.Value)
 		case !d.open && !refers:
-			v.addSchema(e, a.Name, unknownOption(e, a.Name), attrNames(d), a.Value)
+			v.addSchema(e, a.Name, unknownOption(e, a.Name), v.attrNames(d), a.Value)
 			v.markIgnored()
 		}
 	}
@@ -329,12 +388,15 @@ func remark(elem, attr string) string {
 	return ""
 }
 
-func attrNames(d *elemDef) string {
-	names := make([]string, len(d.attrs))
-	for i, a := range d.attrs {
-		names[i] = a.name
+func (v *validator) attrNames(d *elemDef) string {
+	if v.allowedAttrs[d] == "" {
+		names := make([]string, len(d.attrs))
+		for i, a := range d.attrs {
+			names[i] = a.name
+		}
+		v.allowedAttrs[d] = cmp.Or(strings.Join(names, ", "), "no attribute")
 	}
-	return cmp.Or(strings.Join(names, ", "), "no attribute")
+	return v.allowedAttrs[d]
 }
 
 // children checks the content of an element: its text, and which children it has how often.
@@ -359,8 +421,7 @@ func (v *validator) children(e *xmldoc.Element, d *elemDef) {
 			continue
 		case !many && slices.Contains(seen, c.Name):
 			v.addSchema(c, "", repeated(c), "one "+c.Name)
-		}
-		if !many {
+		case !many:
 			seen = append(seen, c.Name)
 		}
 		v.element(c, def)
@@ -383,11 +444,14 @@ func (v *validator) child(d *elemDef, name string) (def *elemDef, many bool) {
 }
 
 func (v *validator) childNames(d *elemDef) string {
-	names := make([]string, len(d.children))
-	for i, c := range d.children {
-		names[i] = v.g.defs[c.def].name
+	if v.allowedChildren[d] == "" {
+		names := make([]string, len(d.children))
+		for i, c := range d.children {
+			names[i] = v.g.defs[c.def].name
+		}
+		v.allowedChildren[d] = cmp.Or(strings.Join(names, ", "), "no element")
 	}
-	return cmp.Or(strings.Join(names, ", "), "no element")
+	return v.allowedChildren[d]
 }
 
 // references checks that the names of the fence devices are unique, and that each device of a node names one of them.
@@ -430,6 +494,7 @@ func descend(e *xmldoc.Element, path ...string) (out []*xmldoc.Element) {
 // no place for them; an installed agent may know them.
 func UnknownTypes(doc *xmldoc.Document, rules resource.Rules) []string {
 	var out []string
+	listed := map[string]bool{}
 	for _, top := range doc.Root.Child("rm").Elements() {
 		if top.Name != "resources" && rules.Find(top.Name) == nil {
 			continue
@@ -437,7 +502,8 @@ func UnknownTypes(doc *xmldoc.Document, rules resource.Rules) []string {
 		top.Walk(func(e *xmldoc.Element) {
 			isResource := e != top && !resource.IsSetting(e.Name)
 			unknown := isResource && rules.Find(e.Name) == nil
-			if unknown && !slices.Contains(out, e.Name) {
+			if unknown && !listed[e.Name] {
+				listed[e.Name] = true
 				out = append(out, e.Name)
 			}
 		})
