@@ -2,8 +2,6 @@ package platform
 
 import (
 	"errors"
-	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 	"syscall"
@@ -19,20 +17,6 @@ func ReadFileAtMost(files FS, name string, limit sizelimit.Limit) ([]byte, error
 	}
 	defer f.Close()
 	return limit.ReadFile(f, name)
-}
-
-// ErrTooLong means that the input of ReadAtMost is longer than its limit.
-var ErrTooLong = errors.New("too long")
-
-// ReadAtMost reads r to its end. If r has more than limit bytes, it returns the
-// first limit bytes and an error that wraps ErrTooLong. It never reads more than
-// limit+1 bytes, so r may be endless.
-func ReadAtMost(r io.Reader, limit int64) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if int64(len(data)) > limit {
-		return data[:limit], fmt.Errorf("%w: more than %d bytes", ErrTooLong, limit)
-	}
-	return data, err
 }
 
 // firstRead is the size of ReadKernelFile's first buffer, in bytes. Our choice: most of its files fit into that.

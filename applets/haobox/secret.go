@@ -11,8 +11,8 @@ import (
 	"github.com/haobox/haobox/applets/internal/cmdline"
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/util/rpc"
-	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // secret is "haobox security secret".
@@ -97,7 +97,7 @@ func (sc securityCommands) readValue(c *cli.Context, id secrets.ID) (string, err
 	if id.Kind == secrets.Secret {
 		return sc.prompter.Secret(c.Context, sc.env, "value of "+id.Name)
 	}
-	text, err := platform.ReadAtMost(sc.env.Stdin, secrets.MaxFile)
+	text, err := sizelimit.Password.Read(sc.env.Stdin)
 	return string(pemfile.Text(text)), err
 }
 

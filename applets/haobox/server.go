@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/cluster/localnode"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // coreNeeds has the commands of the core that need less than root on a node.
@@ -159,7 +160,7 @@ func (cn connection) readOption(file string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := cn.env.FS.ReadFile(file)
+	text, err := platform.ReadFileAtMost(cn.env.FS, file, sizelimit.Certificates)
 	return append([]byte{}, text...), err // An empty file must not give nil, which means that there is no file.
 }
 

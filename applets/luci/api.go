@@ -31,6 +31,7 @@ import (
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // operation is an address of the API.
@@ -232,12 +233,16 @@ func (r apiRequest) readInput(in reflect.Value) error {
 	into := []any{in.Interface()}
 	if r.posted() {
 		into = nil // The body has the whole input, so readQuery refuses any parameter.
-		body := json.NewDecoder(platform.TextReader(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody)))
+		body := json.NewDecoder(platform.TextReader(sizelimit.APIBody.Reader(r.Body)))
 		body.DisallowUnknownFields()
 		if err := body.Decode(in.Interface()); err != nil && err != io.EOF {
 			return errors.New(quoted(err.Error(), maxQuoted))
 		}
-		if _, err := body.Token(); err != io.EOF {
+		_, err := body.Token()
+		if errors.Is(err, sizelimit.ErrExceeded) {
+			return err
+		}
+		if !errors.Is(err, io.EOF) {
 			return errors.New("the body has more than one JSON value")
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"net/url"
 	"reflect"
@@ -25,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/api"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // nodePattern is the address of an operation of the node API, below webapi.Prefix.
@@ -134,7 +134,7 @@ func (r *nodeCall) answerWhole(call rpc.Request) error {
 func (r *nodeCall) decode() (err error) {
 	var body []byte
 	if r.posted() {
-		if body, err = io.ReadAll(http.MaxBytesReader(r.w, r.Body, webapi.MaxBody)); err != nil {
+		if body, err = sizelimit.APIBody.Read(r.Body); err != nil {
 			return err
 		}
 	}

@@ -23,32 +23,22 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/doctor"
-	"github.com/haobox/haobox/applets/luci/webapi"
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/applets/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
-// These limits are for cluster.conf. 32 nodes and 1,000 services with five resources each
-// have 0.7 MiB, 40,000 parts and 32,000 cells.
-const (
-	maxConfBytes = 2 << 20
-	// maxParts counts elements, attributes, and the texts and comments between elements.
-	maxParts = 100_000
-	// maxName, maxAttr and maxPlace are in bytes. maxPlace bounds the path of an element, which consists of its name
-	// and those of the elements around it. Each link to the element contains that path.
-	maxName  = 255
-	maxAttr  = 4096
-	maxPlace = 1024
-	// maxChildren is for any element, and maxInside for all that a node or a service contains.
-	maxChildren = 5000
-	maxInside   = 1000
-	// maxActions are those of one resource. Each reference to it repeats them.
-	maxActions = 16
-	// maxNodes is the limit of package client, and maxCells bounds nodes times services.
-	maxNodes = 256
-	maxCells = 200_000
+// These limits are for cluster.conf.
+var (
+	maxParts, maxCells     = sizelimit.LuciParts.Max(), sizelimit.LuciCells.Max()
+	maxChildren, maxInside = sizelimit.LuciChildren.Max(), sizelimit.LuciInside.Max()
+	maxName, maxAttr       = sizelimit.LuciName.Max(), sizelimit.LuciAttribute.Max()
+	maxPlace, maxActions   = sizelimit.LuciPath.Max(), sizelimit.LuciActions.Max()
+	maxNodes               = sizelimit.ConfigNodes.Max()
+	// maxTableRows bounds a table.
+	maxTableRows = 2 * maxChildren
 )
 
 // oversize says what is too large in a cluster.conf.
@@ -95,7 +85,7 @@ func checkSize(doc *xmldoc.Document) (err error) {
 	}
 	limit(doc.Root, nodes, maxNodes, "nodes")
 	limit(doc.Root, nodes*len(element(doc.Root, "rm").Elements()), maxCells, "pairs of a node and a service")
-	limit(doc.Root, len(doc.Bytes()), maxConfBytes, "bytes")
+	limit(doc.Root, len(doc.Bytes()), sizelimit.LuciConfig.Max(), "bytes")
 	_, parts := measure(doc)
 	limit(doc.Root, parts, maxParts, "elements, attributes and comments")
 	return err
@@ -122,7 +112,7 @@ func (c *cluster) refresh(node *peer) time.Duration {
 		return 0
 	}
 	_, parts := measure(doc)
-	bytesAsParts := len(doc.Bytes()) * maxParts / maxConfBytes // A file of maxConfBytes counts as maxParts.
+	bytesAsParts := len(doc.Bytes()) * maxParts / sizelimit.LuciConfig.Max() // The largest file counts as maxParts.
 	return time.Duration(max(parts, bytesAsParts)) * restForPart
 }
 
@@ -157,8 +147,6 @@ const (
 	// maxPage bounds the HTML of a page in bytes, and also the sum that chargePage counts. The overview of 32 nodes
 	// has 1 MiB.
 	maxPage = 4 << 20
-	// maxTableRows bounds a table.
-	maxTableRows = 2 * maxChildren
 	// maxProblems of a cluster are put into words. Pages show the first few, and count the others.
 	maxProblems = 100
 
@@ -203,7 +191,7 @@ const (
 	// admissionLimit bounds the wait for places. It outlasts one examination by the doctor.
 	admissionLimit = doctor.Limit + askLimit
 
-	// maxUploads is how many requests for a cluster may have more than maxBody in memory.
+	// maxUploads is how many requests for a cluster may have more than a form in memory.
 	maxUploads = 2
 
 	errBusy = refusal("luci is busy with other pages of this cluster; try again later")
@@ -329,7 +317,7 @@ func (r *clusterScope) awaitTurn(d admission, gathers bool, least int) (leave fu
 	return func() { leavePlaces(); release() }, err
 }
 
-// receiveBody reads the body of a POST into memory. Only a user who may configure can send more than maxBody. Call
+// receiveBody reads the body of a POST into memory. Only a user who may configure can send more than a form. Call
 // release also after an error. If a read fails, the handler gets that error when it reads again.
 func (r *clusterScope) receiveBody(ctx context.Context) (release func(), err error) {
 	release = func() {}
@@ -339,17 +327,18 @@ func (r *clusterScope) receiveBody(ctx context.Context) (release func(), err err
 	var body bytes.Buffer
 	rest := r.Body
 	r.Body = io.NopCloser(io.MultiReader(&body, rest))
-	_, err = io.CopyN(&body, rest, maxBody+1)
+	_, err = io.CopyN(&body, rest, int64(sizelimit.LuciForm.Max())+1)
 	switch {
-	case err != nil: // The body has ended within maxBody, or the read has failed.
+	case err != nil: // The body has ended within that limit, or the read has failed.
 		return release, nil
 	case !r.may(access.Configure):
-		return release, invalid(fmt.Errorf("the request has more than %d KiB", maxBody>>10))
+		return release, invalid(fmt.Errorf("without the right to configure, the request is %w",
+			sizelimit.LuciForm.Err()))
 	case r.c.uploading.take(ctx) != nil:
 		return release, errBusy
 	}
 	_ = http.NewResponseController(r.w).SetReadDeadline(r.s.now().Add(readLimit)) // The wait has used up time.
 	// io.EOF is the normal end. The handler meets any other error when it reads on from rest.
-	_, _ = io.CopyN(&body, rest, webapi.MaxBody)
+	_, _ = io.CopyN(&body, rest, int64(sizelimit.APIBody.Max()))
 	return r.c.uploading.release, nil
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // times repeats a text, with a new number for each #.
@@ -65,7 +66,7 @@ func TestCheckSize(t *testing.T) {
 		"17 actions":             confOf(1, 1, `<fs>`+times(17, `<action/>`)+`</fs>`),
 		"257 nodes":              confOf(1, 257, ""),
 		"pairs of a node":        confOf(1, 256, times(800, `<service/>`)),
-		"bytes, and":             confOf(1, 1, "<!--"+strings.Repeat("x", maxConfBytes)+"-->"),
+		"bytes, and":             confOf(1, 1, "<!--"+strings.Repeat("x", sizelimit.LuciConfig.Max())+"-->"),
 		"and comments":           confOf(1, 1, strings.Repeat("<?a?>", maxParts)),
 	} {
 		if err := checkSize(doc); !holds(fmt.Sprint(err), []string{want, "use ccs"}) {

@@ -11,23 +11,21 @@ import (
 
 	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/conf/config"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
-
-// maxUpload bounds a request with a file, in bytes.
-const maxUpload = maxConfBytes + maxBody
 
 // limitBodies bounds what a request may send. It runs before the login is checked. The larger limit is safe all the
 // same, because only uploadPage reads a multipart body, and only for a user who may configure the cluster.
 func limitBodies(h http.Handler) http.Handler {
-	forms, files := http.MaxBytesHandler(h, maxBody), http.MaxBytesHandler(h, maxUpload)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		limit := sizelimit.LuciForm
 		if strings.HasPrefix(r.Header.Get("Content-Type"), "multipart/form-data;") &&
 			strings.HasSuffix(r.URL.Path, "/upload") {
-			files.ServeHTTP(w, r)
-		} else {
-			forms.ServeHTTP(w, r)
+			limit = sizelimit.APIBody
 		}
+		limited := *r // The server needs the original body to see whether it was read to its end.
+		limited.Body = limit.Body(r.Body)
+		h.ServeHTTP(w, &limited)
 	})
 }
 
@@ -113,9 +111,9 @@ func (r configPages) uploadedFile() (name, text string, err error) {
 		if part.FormName() != "file" || part.FileName() == "" {
 			continue
 		}
-		data, err := platform.ReadAtMost(part, maxConfBytes)
+		data, err := sizelimit.LuciConfig.Read(part)
 		if err != nil {
-			return "", "", fmt.Errorf("read the file, which is limited to %d MiB: %w", maxConfBytes>>20, err)
+			return "", "", fmt.Errorf("read the file: %w", err)
 		}
 		return part.FileName(), string(data), nil
 	}

@@ -21,6 +21,7 @@ import (
 
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/gate"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // audited returns the audit log, as "USER: ACTION", with a "!" after what has failed.
@@ -65,7 +66,8 @@ func TestLogin_Answers(t *testing.T) {
 	}
 	b.gets("403", "GET", "/admin", "").gets("403", "POST", "/admin/add", "name=eve").sees("Not Allowed")
 	b.gets("404", "GET", "/cluster/c/", "").sees("Not Found")
-	b.gets("409", "POST", "/preferences", "theme="+strings.Repeat("x", maxBody)).sees("Cannot read the form")
+	b.gets("409", "POST", "/preferences", "theme="+strings.Repeat("x", sizelimit.LuciForm.Max())).
+		sees("Cannot read the form: too large: the limit for a form of luci is 256 KiB")
 	b.gets("303 /login", "POST", "/logout", "")
 	if len(b.client.Jar.Cookies(b.at)) != 1 { // that of a known browser
 		t.Error("the browser keeps its cookie after the logout")

@@ -28,6 +28,7 @@ import (
 	"github.com/haobox/haobox/internal/util/finding"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // TestRemedies_EachKind: no kind of problem is forgotten, each button leads somewhere, and a viewer can only look.
@@ -305,7 +306,7 @@ func TestFile(t *testing.T) {
 	upload("<cluster").sees("cluster.conf:1")
 	upload(strings.Replace(text, `name="c"`, `name="d"`, 1)).sees(`for the cluster "d"`)
 	upload(strings.Replace(text, masked+"#", masked+"#x", 1)).sees("luci cannot replace")
-	larger := strings.Repeat(" ", maxBody) + "</cluster>"
+	larger := strings.Repeat(" ", sizelimit.LuciForm.Max()) + "</cluster>"
 	edited := strings.NewReplacer(`login="me"`, `login="you"`, "</cluster>", larger).Replace(text)
 	upload(platformtest.Saved(edited)["PowerShell"]).sees("Upload edited.conf", `login="you"`, "!may undo")
 	n.has(t, `login="me"`)

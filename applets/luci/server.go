@@ -43,6 +43,7 @@ import (
 
 	"github.com/haobox/haobox/internal/util/gate"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // Options are what a Server needs.
@@ -129,8 +130,6 @@ type fleet struct {
 
 // These limits of the web server are our choice.
 const (
-	maxHeader   = 32 << 10
-	maxBody     = 256 << 10
 	headerLimit = 10 * time.Second
 	readLimit   = 30 * time.Second
 	// writeLimit bounds sending a page or an event.
@@ -196,7 +195,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, config *tls.Config) 
 	s.warn("keep the key for known browsers", err)
 	web := &http.Server{
 		Handler: s.classifyConnection(s.withAPI(s.handler())), ConnContext: withPlace, Protocols: onlyHTTP1(),
-		MaxHeaderBytes:    maxHeader,
+		MaxHeaderBytes:    sizelimit.LuciHeaders.Max(),
 		ReadHeaderTimeout: headerLimit, ReadTimeout: readLimit, WriteTimeout: actionLimit + writeLimit,
 		// Every browser that does not know the certificate causes a line.
 		ErrorLog: slog.NewLogLogger(s.Env.Log.Handler(), slog.LevelDebug),

@@ -97,7 +97,7 @@ func TestParse_Limits(t *testing.T) {
 	} {
 		text := "<cluster><clusternodes>" + strings.Repeat(repeated, limit.Max()+1) + "</clusternodes></cluster>"
 		_, err := Parse("f", []byte(text))
-		if !errors.Is(err, sizelimit.ErrExceeded) || !strings.HasSuffix(err.Error(), limit.Err().Error()) {
+		if !errors.Is(err, sizelimit.ErrExceeded) || !strings.Contains(err.Error(), limit.Err().Error()) {
 			t.Errorf("got %v, want %v", err, limit.Err())
 		}
 	}

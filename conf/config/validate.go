@@ -138,7 +138,7 @@ var errRoot = errors.New("not a cluster.conf")
 // Parse reads a cluster.conf. The error is a *xmldoc.SyntaxError with one line of
 // text, also for a file of something else.
 func Parse(name string, text []byte) (*xmldoc.Document, error) {
-	doc, err := xmldoc.Parse(name, text)
+	doc, err := xmldoc.ParseAtMost(name, text, sizelimit.Config, sizelimit.ConfigElements)
 	if err == nil && doc.Root.Name != "cluster" {
 		return nil, &xmldoc.SyntaxError{Pos: doc.Root.Pos(), Path: "/", Err: errRoot,
 			Text: fmt.Sprintf("the root element is <%s>, not <cluster>", clip(doc.Root.Name))}
@@ -148,7 +148,7 @@ func Parse(name string, text []byte) (*xmldoc.Document, error) {
 	}
 	if err := sizelimit.ConfigNodes.Check(len(descend(doc.Root, "clusternodes", "clusternode"))); err != nil {
 		list := doc.Root.Child("clusternodes")
-		return nil, &xmldoc.SyntaxError{Pos: list.Pos(), Path: list.Path(), Err: err}
+		return nil, &xmldoc.SyntaxError{Pos: list.Pos(), Path: list.Path(), Err: err, Text: "make it smaller"}
 	}
 	readAgents(doc) // The agents say which attributes are secret, which must be known before any value is shown.
 	return doc, nil

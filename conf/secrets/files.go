@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // The record is stored twice, in different trees, so that the loss or an old version of either one shows.
@@ -39,9 +40,6 @@ const (
 )
 
 var fenceFiles = []string{FenceCAPath, FenceHostsPath, FenceKeyPath}
-
-// MaxFile is the size of the largest file that is recorded, in bytes. Our choice: it holds dozens of certificates.
-const MaxFile = 64 << 10
 
 // ErrLost means that neither a file nor the record has the value that belongs there.
 var ErrLost = errors.New("is missing or damaged on this node")
@@ -105,12 +103,12 @@ func (id ID) Remedy() string {
 
 // check returns why an entry cannot have a value, or nil.
 func (id ID) check(value []byte) error {
-	sizeFits := len(value) > 0 && len(value) <= MaxFile
+	sizeFits := len(value) > 0 && len(value) <= sizelimit.Password.Max()
 	switch {
 	case id.Kind == Secret:
 		return checkValue(string(value))
 	case id.Path() != "" && !sizeFits:
-		return fmt.Errorf("%v must have 1 to %d bytes", id, MaxFile)
+		return fmt.Errorf("%v must have 1 to %d bytes", id, sizelimit.Password.Max())
 	}
 	return nil
 }

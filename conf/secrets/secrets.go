@@ -16,6 +16,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -26,8 +27,6 @@ const (
 	// Unknown is a placeholder for the value of a secret that no node has yet. It is used only to check a
 	// cluster.conf, and no device gets it.
 	Unknown = "the-secret-comes-back"
-	// MaxValue is the longest value in bytes: half of what a fence agent gets in all (fenced(8)).
-	MaxValue = 2048
 	// maxName is the longest name in bytes. The value is our choice.
 	maxName = 64
 )
@@ -58,10 +57,10 @@ func Named(value string) (name string, ok bool) {
 
 // checkValue refuses a value that would not fit on one line of a fence agent's input, or into an HTTP header.
 func checkValue(value string) error {
-	sizeFits := value != "" && len(value) <= MaxValue
+	sizeFits := value != "" && len(value) <= sizelimit.Secret.Max()
 	isLine := utf8.ValidString(value) && !strings.ContainsFunc(value, unicode.IsControl)
 	if !sizeFits || !isLine {
-		return fmt.Errorf("a secret must be one line of text with 1 to %d bytes", MaxValue)
+		return fmt.Errorf("a secret must be one line of text with 1 to %d bytes", sizelimit.Secret.Max())
 	}
 	if _, named := Named(value); named {
 		return errors.New("a secret cannot refer to another one")

@@ -12,6 +12,7 @@ import (
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 var zvm = secrets.ID{secrets.Secret, "zvm"}
@@ -32,16 +33,16 @@ func TestApply_Refuses(t *testing.T) {
 	t.Parallel()
 	files, r := platformtest.NewEnv(t).Env.FS, with(secrets.Record{}, zvm, secrets.Origin{}, "hush")
 	for c, want := range map[secrets.Change]string{
-		{Name: "../hush", Value: "x"}:                               "a secret's name",
-		{Name: "a/../../hush", Value: "x"}:                          "a secret's name",
-		{Name: secrets.KeyPath, Value: "x"}:                         "a secret's name",
-		{Name: secrets.FenceKeyPath}:                                "must have 1 to",
-		{Name: "a"}:                                                 "one line",
-		{Name: "a", Value: "hush\naction=reboot"}:                   "one line",
-		{Name: "a", Value: strings.Repeat("x", secrets.MaxValue+1)}: "one line",
-		{Name: "a", Value: "secret:zvm"}:                            "another one",
-		{Name: "a", Remove: true}:                                   "there is no secret a",
-		{Name: "zvm", Remove: true}:                                 "uses the secret zvm",
+		{Name: "../hush", Value: "x"}:                                     "a secret's name",
+		{Name: "a/../../hush", Value: "x"}:                                "a secret's name",
+		{Name: secrets.KeyPath, Value: "x"}:                               "a secret's name",
+		{Name: secrets.FenceKeyPath}:                                      "must have 1 to",
+		{Name: "a"}:                                                       "one line",
+		{Name: "a", Value: "hush\naction=reboot"}:                         "one line",
+		{Name: "a", Value: strings.Repeat("x", sizelimit.Secret.Max()+1)}: "one line",
+		{Name: "a", Value: "secret:zvm"}:                                  "another one",
+		{Name: "a", Remove: true}:                                         "there is no secret a",
+		{Name: "zvm", Remove: true}:                                       "uses the secret zvm",
 	} {
 		got := fmt.Sprint(c.Apply(files, &r, secrets.Origin{}, c.Name == "zvm"))
 		if !strings.Contains(got, want) || strings.Contains(got, "hush") {

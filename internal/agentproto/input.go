@@ -11,16 +11,12 @@ import (
 
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
-// Limits of standard input. fenced sends at most 4095 bytes; Pacemaker has no
-// limit of its own.
-const (
-	maxInput = 64 << 10
-	// InputIdle is how long an agent waits for the next byte of its standard
-	// input: a caller that keeps the pipe open must not stop a fence forever.
-	InputIdle = 10 * time.Second
-)
+// InputIdle is how long an agent waits for the next byte of its standard
+// input: a caller that keeps the pipe open must not stop a fence forever.
+const InputIdle = 10 * time.Second
 
 // ErrUsage is wrapped by every fault of the options; the agent then points to
 // its help.
@@ -139,7 +135,7 @@ func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, er
 		}
 	}()
 	var text []byte
-	for len(text) <= maxInput {
+	for len(text) <= sizelimit.AgentInput.Max() {
 		idle, stop := clock.After(InputIdle)
 		select {
 		case c := <-chunks:
@@ -162,7 +158,7 @@ func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, er
 			return v, err
 		}
 	}
-	return FromText(options, text) // The text exceeds maxInput, so FromText returns the error for that.
+	return FromText(options, text) // The text is too large, so FromText returns the error for that.
 }
 
 // FromText reads key=value lines. It skips blank lines, lines that start with #, and lines without =. It drops the
@@ -170,8 +166,8 @@ func FromStdin(options []Option, r io.Reader, clock platform.Clock) (*Values, er
 // and - is the same as _. A key that looks like a misspelt "action" is an error, because ignoring it would turn a typo
 // into the default action, which is a reboot.
 func FromText(options []Option, text []byte) (*Values, error) {
-	if len(text) > maxInput {
-		return nil, usagef("Parse error: more than %d bytes on standard input", maxInput)
+	if err := sizelimit.AgentInput.Check(len(text)); err != nil {
+		return nil, usagef("Parse error: %v", err)
 	}
 	v := &Values{options: options, set: map[string]string{}}
 	for n, line := range strings.Split(platform.Text(text), "\n") {

@@ -83,7 +83,7 @@ func TestFromText(t *testing.T) {
 		{name: "a choice in any case", text: "method=Cycle", want: set{"method": "cycle"}},
 		{name: "a choice that is none", text: "method=axe", err: "method must be one of onoff, cycle, not 'axe'"},
 		{name: "a NUL byte", text: "plug=A\x00B", err: "line 1 of standard input has a NUL byte"},
-		{name: "too much", text: strings.Repeat("#", 64<<10) + "\n", err: "more than 65536 bytes"},
+		{name: "too much", text: strings.Repeat("#", 64<<10) + "\n", err: "input is 64 KiB"},
 		{name: "acton", text: "plug=A\nacton=off",
 			err: "line 2 of standard input, 'acton=…', looks like a misspelt action="},
 		{name: "aciton", text: "aciton=off", err: "misspelt"},
@@ -207,7 +207,7 @@ func TestFromStdin_ReadsToTheEnd(t *testing.T) {
 	}
 	endless := io.MultiReader(strings.NewReader("plug=A\n"), neverEnding{})
 	if _, err := FromStdin(sample, endless,
-		clock); err == nil || !strings.Contains(err.Error(), "more than 65536 bytes") {
+		clock); err == nil || !strings.Contains(err.Error(), "input is 64 KiB") {
 		t.Errorf("error %v of input without end", err)
 	}
 }

@@ -127,7 +127,8 @@ func (l *Ledger) record(r *openRequest, lifetime time.Duration) {
 	default: // The link is replaced by a rename, so that another agent never finds it missing.
 		_ = l.files.MkdirAll(ledgerDir, 0o755)
 		target, _ := json.Marshal(linkTarget{uptime.Now(l.files), l.Now(), lifetime}) // These types cannot fail.
-		_ = l.files.Remove(r.link + ".new")                                           // An agent that was killed may have left it, with an old time.
+		// An agent that was killed may have left it, with an old time.
+		_ = l.files.Remove(r.link + ".new")
 		_ = l.files.Symlink(string(target), r.link+".new")
 		_ = l.files.Rename(r.link+".new", r.link)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/haobox/haobox/internal/util/passphrase"
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // typing returns a person who types some answers, and then ends the input.
@@ -57,7 +58,7 @@ func TestPassphrase_Decrypt(t *testing.T) {
 		"its end is missing": {file[:len(file)-1], typing(phrase), passphrase.ErrWrong},
 		"only its beginning": {file[:40], typing(phrase), passphrase.ErrWrong},
 	} {
-		r, err := tc.source.Decrypt(bytes.NewReader(tc.file), 1<<10)
+		r, err := tc.source.Decrypt(bytes.NewReader(tc.file), sizelimit.Backup)
 		if !errors.Is(err, tc.want) {
 			t.Errorf("%s: got %v, want %v", name, err, tc.want)
 		} else if err == nil {
@@ -118,7 +119,7 @@ func TestPassphrase_DecryptFromAnEditor(t *testing.T) {
 			if tc.piped {
 				source = piped
 			}
-			r, err := source.Decrypt(bytes.NewReader(file), 1<<10)
+			r, err := source.Decrypt(bytes.NewReader(file), sizelimit.Backup)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // These are the reasons why a TLS connection fails. Their texts say what the user can do. ssl_ca and disable_ssl in
@@ -153,7 +154,7 @@ func (c ClientTLS) config(host string) (*tls.Config, error) {
 	}
 	var roots *x509.CertPool // nil means those of the system
 	if c.CAFile != "" {
-		text, err := os.ReadFile(c.CAFile)
+		text, err := readPEM(c.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrCAFile, err)
 		}
@@ -275,8 +276,8 @@ type ServerTLS struct {
 }
 
 func (s ServerTLS) load() (tls.Certificate, error) {
-	cert, certErr := os.ReadFile(s.CertFile)
-	key, keyErr := os.ReadFile(s.KeyFile)
+	cert, certErr := readPEM(s.CertFile)
+	key, keyErr := readPEM(s.KeyFile)
 	if err := cmp.Or(certErr, keyErr); err != nil {
 		return tls.Certificate{}, err
 	}
@@ -370,4 +371,13 @@ func encodeChain(chain [][]byte) []byte {
 		_ = pem.Encode(&out, &pem.Block{Type: "CERTIFICATE", Bytes: der}) // A buffer takes every write.
 	}
 	return out.Bytes()
+}
+
+func readPEM(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return sizelimit.Certificates.ReadFile(f, name)
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/internal/agentproto"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -69,7 +70,7 @@ func (h Host) tlsConfig(fs platform.FS) (*tls.Config, error) {
 		if h.pkiPath != "" {
 			name = path.Join(h.pkiPath, path.Base(name))
 		}
-		return fs.ReadFile(name)
+		return platform.ReadFileAtMost(fs, name, sizelimit.Certificates)
 	}
 	caPEM, err := read("/etc/pki/CA/cacert.pem")
 	if err != nil {

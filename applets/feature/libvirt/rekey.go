@@ -18,6 +18,7 @@ import (
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // These files exist while a replacement is unfinished, so that a repeated command goes on with the same keys.
@@ -44,7 +45,7 @@ type keyFile struct {
 }
 
 func readKey(files platform.FS, name string) (k keyFile, err error) {
-	text, err := files.ReadFile(name)
+	text, err := platform.ReadFileAtMost(files, name, sizelimit.Password)
 	if err != nil {
 		return k, err
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform/host"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // admitInterval is the time between two checks of the names of the nodes and of the administrator's rules. Our choice.
@@ -115,7 +116,7 @@ func (na nodeAccess) admitNodes(ctx context.Context, refresh bool) error {
 	}
 	file := na.dir.hbaFile()
 	var text []byte
-	read := func() (err error) { text, err = agents.ReadLimited(na.call, file, maxConf); return err }
+	read := func() (err error) { text, err = agents.ReadLimited(na.call, file, sizelimit.ServerConfig); return err }
 	if err := na.asOwner(read); err != nil {
 		return fmt.Errorf("cannot give the nodes replication access: %w", err)
 	}

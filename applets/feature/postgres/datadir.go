@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/agents/servers"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // dataDir is the data folder of an instance, with its configuration files and the programs of its major version. It
@@ -27,7 +28,7 @@ type dataDir struct{ *action }
 // readData reads a small file of the data folder, or returns "".
 func (d dataDir) readData(name string) (text string) {
 	_ = d.asOwner(func() error {
-		b, err := agents.ReadLimited(d.call, path.Join(d.data, name), maxConf)
+		b, err := agents.ReadLimited(d.call, path.Join(d.data, name), sizelimit.ServerConfig)
 		text = string(b)
 		return err
 	})

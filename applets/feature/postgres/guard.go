@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/agents/servers"
 	"github.com/haobox/haobox/conf/resource"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -111,7 +112,7 @@ const (
 // setLines makes config end with the guard's lines, or not. It changes the file in place, which keeps its owner, its
 // label and the links to it.
 func (g guard) setLines(config string, wanted bool) error {
-	old, err := agents.ReadLimited(g.call, config, maxConf)
+	old, err := agents.ReadLimited(g.call, config, sizelimit.ServerConfig)
 	lines := g.lines(config)
 	rest, present := strings.CutSuffix(string(old), lines)
 	if err != nil || present == wanted {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/applets/rgmanager/agents/servers"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // fileSettings are the settings that name a file. preset is the default, or "" if there is none in the data folder.
@@ -112,7 +113,7 @@ func (d dataDir) readLocalFiles() (files []localFile) {
 			if info.Mode()&fs.ModeSymlink != 0 {
 				f.Link, err = d.call.Env.FS.Readlink(d.data + "/" + name)
 			} else if !info.IsDir() {
-				f.Content, err = agents.ReadLimited(d.call, d.data+"/"+name, maxConf)
+				f.Content, err = agents.ReadLimited(d.call, d.data+"/"+name, sizelimit.ServerConfig)
 			}
 			if strings.Contains(string(f.Content), "PRIVATE KEY") {
 				f.Mode = 0o600 // The server allows more only for a key that belongs to root.
@@ -161,9 +162,6 @@ func (d dataDir) writeLocalFiles(dir string, files []localFile) error {
 	return nil
 }
 
-// maxSavedFiles is the largest savedFiles that is read, in bytes. Our choice.
-var maxSavedFiles = 16 * maxConf
-
 // savedFiles returns the path of the file that keeps the localFiles while a rewind or a rebuild is unfinished.
 func (d dataDir) savedFiles() string { return d.sibling(".settings/files.json") }
 
@@ -177,7 +175,7 @@ func (d dataDir) saveLocalFiles(ctx context.Context, to *upstream) []localFile {
 		// Either an earlier repair was interrupted, or this is a new standby, which has no saved files. Without a
 		// readable copy, own has no version, and so does not fit.
 		err := d.asOwner(func() error {
-			text, err := agents.ReadLimited(d.call, d.savedFiles(), maxSavedFiles)
+			text, err := agents.ReadLimited(d.call, d.savedFiles(), sizelimit.OtherFile)
 			if err != nil {
 				return err
 			}

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // sessionState is what this process remembers of a resource from one action to the next. All of it is forgotten when
@@ -220,7 +221,7 @@ type lockFile struct {
 func (se session) readLock(ctx context.Context) ([]string, error) {
 	read := se.watch.lock.start(func(l *lockFile) {
 		l.err = se.asOwner(func() error {
-			text, err := agents.ReadLimited(se.call, se.data+"/postmaster.pid", maxConf)
+			text, err := agents.ReadLimited(se.call, se.data+"/postmaster.pid", sizelimit.ServerConfig)
 			l.lines = strings.Split(string(text), "\n")
 			return err
 		})

@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pgsql"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // dryRunLimit is the time limit for a server that only tries settings. Our choice: below the timeout of validate-all.
@@ -331,7 +332,7 @@ func (cf settings) withHBA(file string, rules []string, ifChanged func(text stri
 	hbaLock.Lock()
 	defer hbaLock.Unlock()
 	err := cf.asOwner(func() error {
-		old, err := agents.ReadLimited(cf.call, file, maxConf)
+		old, err := agents.ReadLimited(cf.call, file, sizelimit.ServerConfig)
 		if err != nil {
 			return err
 		}

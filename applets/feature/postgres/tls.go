@@ -20,6 +20,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents/servers"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -107,7 +108,10 @@ func (d dataDir) certificateLacksDigest() bool {
 		file = "server.crt"
 	}
 	var text []byte
-	_ = d.asOwner(func() (err error) { text, err = agents.ReadLimited(d.call, d.abs(file), maxConf); return err })
+	_ = d.asOwner(func() (err error) {
+		text, err = agents.ReadLimited(d.call, d.abs(file), sizelimit.ServerConfig)
+		return err
+	})
 	all, err := pemfile.Certificates(text)
 	return err == nil && all[0].SignatureAlgorithm == x509.PureEd25519 // The first one is the server's.
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/machineid"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -86,7 +87,7 @@ func (Driver) Identify(ctx context.Context, env platform.Env, device config.Fenc
 func prepareAccess(ctx context.Context, env platform.Env, r driver.Request) (a driver.Access, err error) {
 	var trusted []byte
 	if file := r.Options.Get("ssl_ca"); file != "" {
-		trusted, err = env.FS.ReadFile(file)
+		trusted, err = platform.ReadFileAtMost(env.FS, file, sizelimit.Certificates)
 		if err != nil {
 			return a, fmt.Errorf("read the certificates of --ca: %w", err)
 		}

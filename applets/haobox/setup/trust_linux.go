@@ -15,7 +15,9 @@ import (
 	"github.com/haobox/haobox/applets/fenced/hypervisor"
 	"github.com/haobox/haobox/applets/fenced/hypervisor/driver"
 	"github.com/haobox/haobox/conf/config"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // Trust is what a person says about certificates that the cluster does not know.
@@ -68,7 +70,7 @@ func (m Machine) SettleTrust(ctx context.Context, f Files, t Trust, e *Entry) er
 }
 
 func (m Machine) readCA(file string) ([]byte, error) {
-	text, err := m.Env.FS.ReadFile(file)
+	text, err := platform.ReadFileAtMost(m.Env.FS, file, sizelimit.Certificates)
 	if err == nil {
 		text, err = MissingCertificates(nil, text) // This keeps only the certificates.
 	}

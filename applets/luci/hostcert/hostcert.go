@@ -31,6 +31,7 @@ import (
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/host"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 	"github.com/haobox/haobox/platform/transport"
 )
 
@@ -239,7 +240,7 @@ func (h *Certificate) generate(names []string) error {
 
 // load puts the file into use, unless it is broken. The caller holds h.mu.
 func (h *Certificate) load() error {
-	text, err := h.env.FS.ReadFile(h.file)
+	text, err := platform.ReadFileAtMost(h.env.FS, h.file, sizelimit.Certificates)
 	if err != nil {
 		return err
 	}

@@ -26,8 +26,10 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/internal/cluster/trust/truststore"
 	"github.com/haobox/haobox/internal/util/rpc"
+	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/firewalld"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -101,7 +103,7 @@ func (o OnNode) Enable(ctx context.Context) (out Enabled, err error) {
 
 // certificate returns the first certificate in a file.
 func (o OnNode) certificate(file string) ([]byte, error) {
-	text, err := o.Env.FS.ReadFile(file)
+	text, err := platform.ReadFileAtMost(o.Env.FS, file, sizelimit.Certificates)
 	if err != nil {
 		return nil, fmt.Errorf("read luci's certificate: %w", err)
 	}

@@ -103,7 +103,7 @@ func Restore(env platform.Env, dir, file string, protection passphrase.Source) e
 		defer f.Close()
 		from = f
 	}
-	from, err := protection.Decrypt(from, 2*int64(sizelimit.LuciBackup.Max())) // That leaves room for tar's headers.
+	from, err := protection.Decrypt(from, sizelimit.LuciBackup)
 	if err != nil {
 		return fmt.Errorf("nothing was changed: %w", err)
 	}

@@ -3,7 +3,6 @@
 package remote
 
 import (
-	"bufio"
 	"bytes"
 	"cmp"
 	"context"
@@ -25,6 +24,7 @@ import (
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/webproxy"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // These limits are our choice.
@@ -33,8 +33,6 @@ const (
 	connectLimit = 15 * time.Second
 	// getLimit bounds a GET. It outlasts the five minutes after which luci gives up on an action.
 	getLimit = 7 * time.Minute
-	// maxAnswer is in bytes.
-	maxAnswer = 32 << 20
 
 	defaultPort = "8084"
 )
@@ -188,7 +186,7 @@ func get[Out any](ctx context.Context, c *Cluster, path string) (out Out, err er
 		return out, err
 	}
 	defer res.Body.Close()
-	if err := json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(&out); err != nil {
+	if err := json.NewDecoder(sizelimit.LuciReply.Reader(res.Body)).Decode(&out); err != nil {
 		return out, c.explain(http.MethodGet, err)
 	}
 	return out, nil
@@ -207,8 +205,7 @@ func (c *Cluster) Call(ctx context.Context, r rpc.Request, progress func(string)
 	}
 	defer res.Body.Close()
 	return rpc.ReadReply(progress, func(each func([]byte) error) error {
-		lines := bufio.NewScanner(res.Body)
-		lines.Buffer(nil, maxAnswer)
+		lines := sizelimit.LuciReply.Lines(res.Body)
 		for lines.Scan() {
 			if err := each(lines.Bytes()); err != nil {
 				return err
@@ -237,7 +234,7 @@ func (c *Cluster) send(ctx context.Context, method, path, accept string, body []
 	}
 	defer res.Body.Close()
 	refusal := new(webapi.Error)
-	if json.NewDecoder(io.LimitReader(res.Body, maxAnswer)).Decode(refusal) != nil || refusal.Kind == "" {
+	if json.NewDecoder(sizelimit.LuciReply.Reader(res.Body)).Decode(refusal) != nil || refusal.Kind == "" {
 		return nil, fmt.Errorf("%s returned HTTP %d, and does not look like luci's API; "+
 			"check the address and luci's release", c.base, res.StatusCode)
 	}

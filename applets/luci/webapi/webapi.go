@@ -14,9 +14,6 @@ import (
 // Prefix begins the path of each operation.
 const Prefix = "/api/v1"
 
-// MaxBody bounds the body of a request, in bytes. It is twice the largest cluster.conf that luci takes.
-const MaxBody = 4 << 20
-
 // Stream is the media type that a client accepts to get the progress of an operation of the node API, as rpc.Line.
 const Stream = "application/jsonl"
 

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/conf/config"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // clusterFile returns the cluster.conf that the node is running with. It may be older than the file in /etc, but it
@@ -18,7 +19,7 @@ func clusterFile(c *Call) string { return config.RunningFile(c.Env.Getenv, c.Exi
 // ReadCluster parses the cluster.conf that the node is running with.
 func ReadCluster(c *Call) (*xmldoc.Document, error) {
 	file := clusterFile(c)
-	text, err := ReadLimited(c, file, xmldoc.MaxSize)
+	text, err := ReadLimited(c, file, sizelimit.Config)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/util/phrase"
-	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // The agents keep their files below these folders, as the agents of rgmanager do.
@@ -26,9 +26,6 @@ const (
 )
 
 const (
-	// MaxConfigSize is the largest configuration of a server that is read, in
-	// bytes. Our choice.
-	MaxConfigSize = 4 << 20
 	// AppendFlags open a file for appending, and create it if it is missing.
 	AppendFlags = os.O_WRONLY | os.O_CREATE | os.O_APPEND
 )
@@ -83,9 +80,9 @@ func (c *Call) ListFolder(folder string) (out []string) {
 	return out
 }
 
-// ReadLimited reads a regular file that is not longer than limit bytes. It checks the size first and then calls
+// ReadLimited reads a regular file that is within limit. It checks the size first and then calls
 // ReadFile, because recordingFS would not see the errors of reading from an open file.
-func ReadLimited(c *Call, name string, limit int64) ([]byte, error) {
+func ReadLimited(c *Call, name string, limit sizelimit.Limit) ([]byte, error) {
 	info, err := c.Env.FS.Stat(name)
 	if err != nil {
 		return nil, err
@@ -93,8 +90,8 @@ func ReadLimited(c *Call, name string, limit int64) ([]byte, error) {
 	if !info.Mode().IsRegular() {
 		return nil, &fs.PathError{Op: "read", Path: name, Err: errors.New("is not a regular file")}
 	}
-	if info.Size() > limit {
-		return nil, &fs.PathError{Op: "read", Path: name, Err: platform.ErrTooLong}
+	if info.Size() > int64(limit.Max()) {
+		return nil, &fs.PathError{Op: "read", Path: name, Err: limit.Err()}
 	}
 	return c.Env.FS.ReadFile(name)
 }

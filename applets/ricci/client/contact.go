@@ -23,6 +23,7 @@ import (
 	"github.com/haobox/haobox/internal/util/prompt"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // errUnknown means that nothing says whether the certificate is the node's.
@@ -206,7 +207,7 @@ func (d *Dialer) checkKnownHost(address, fingerprint string, add bool) error {
 		return err
 	}
 	file := path.Join(dir, "known_hosts")
-	text, err := d.Env.FS.ReadFile(file)
+	text, err := platform.ReadFileAtMost(d.Env.FS, file, sizelimit.Certificates)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

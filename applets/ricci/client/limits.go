@@ -19,6 +19,7 @@ import (
 	"github.com/haobox/haobox/applets/haobox/nodeapi/clusterops"
 	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // These limits bound the memory that a node can make a console use. The sizes are in bytes, and our choice. Without
@@ -26,8 +27,6 @@ import (
 const (
 	// maxGreeting bounds the TLS handshake, and also the first message of a node.
 	maxGreeting = 32 << 10
-	// maxAnswer is four times the status of 1,000 services that have all failed.
-	maxAnswer = 4 << 20
 	// An answer of more than smallAnswer waits for a turn. A cluster has maxLarge turns,
 	// so one node that freezes in the middle of an answer holds up nobody.
 	smallAnswer = 16 << 10
@@ -39,6 +38,8 @@ const (
 	itemSize   = 160
 	escapeSize = 32
 )
+
+var maxAnswer = sizelimit.LuciAnswer.Max()
 
 // Allowance is shared by the clients of one cluster, so that its nodes together take no
 // more memory than a few of them could. It is safe for concurrent use.

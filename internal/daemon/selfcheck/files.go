@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/conf/secrets"
 	"github.com/haobox/haobox/internal/statuspage"
 	"github.com/haobox/haobox/internal/util/finding"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // Edit is a file that a person has changed on a node, and that the cluster has not adopted.
@@ -92,8 +93,8 @@ func FilesRestored(node string, all []Restored) []finding.Finding {
 	case file == corosyncconf.Path:
 		remedy += ", and make the change in cluster.conf instead"
 	case secrets.Change{Name: file}.ID().Kind == secrets.File: // It is a shared file, and not a named secret.
-		remedy += fmt.Sprintf("; a new file must be complete, in the same format, and no larger than %d KiB",
-			secrets.MaxFile>>10)
+		remedy += fmt.Sprintf("; a new file must be complete, in the same format, and no larger than %v",
+			sizelimit.Password)
 	}
 	return oneProblem(statuspage.KindFileRestored, node, texts, remedy)
 }

@@ -20,6 +20,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -77,7 +78,7 @@ func (s Source) New() (Passphrase, error) {
 func (s Source) read(what string) (text []byte, err error) {
 	switch {
 	case s.File != "":
-		text, err = s.FS.ReadFile(s.File)
+		text, err = platform.ReadFileAtMost(s.FS, s.File, sizelimit.Password)
 	case s.Ask != nil:
 		var answer string
 		answer, err = s.Ask(what)
@@ -132,9 +133,9 @@ func Encrypted(file *bufio.Reader) bool {
 	return string(begin) == header
 }
 
-// Decrypt returns the backup in a file, of which it reads at most limit bytes. It needs a passphrase only if the file
-// is encrypted.
-func (s Source) Decrypt(from io.Reader, limit int64) (io.Reader, error) {
+// Decrypt returns the backup in a file, which must be within limit if it is encrypted. Only then does it need a
+// passphrase.
+func (s Source) Decrypt(from io.Reader, limit sizelimit.Limit) (io.Reader, error) {
 	file := bufio.NewReader(from)
 	if !Encrypted(file) {
 		return file, nil
@@ -143,7 +144,7 @@ func (s Source) Decrypt(from io.Reader, limit int64) (io.Reader, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; the backup is encrypted, so give --passphrase-file", err)
 	}
-	text, err := io.ReadAll(io.LimitReader(file, limit))
+	text, err := limit.Read(file)
 	if err != nil {
 		return nil, err
 	}

@@ -6,20 +6,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"sync"
 
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/proc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // ErrNoAnswer means that the input has ended, or that the line was empty.
 var ErrNoAnswer = errors.New("nothing was typed")
-
-// maxInput bounds all that one Prompter reads, in bytes.
-const maxInput = 64 << 10
 
 // Prompter asks one question at a time. Its zero value is ready, and it is safe for concurrent use. It reads ahead, so
 // it must be the only reader of standard input.
@@ -69,17 +66,24 @@ func (p *Prompter) line(ctx context.Context, env platform.Env, secret bool, ques
 	}
 	if p.in == nil {
 		p.in = sync.OnceValue(func() *bufio.Reader {
-			return bufio.NewReader(platform.TextReader(io.LimitReader(env.Stdin, maxInput)))
+			return bufio.NewReader(platform.TextReader(sizelimit.Typed.Reader(env.Stdin)))
 		})
 	}
-	got := make(chan string, 1)
+	got, tooLarge := make(chan string, 1), make(chan error, 1)
 	go func() { // A read from a terminal cannot be interrupted, so this goroutine may outlive ctx.
-		text, _ := p.in().ReadString('\n') // An error counts as the end of the input. A last line needs no newline.
+		text, err := p.in().ReadString('\n')
+		if errors.Is(err, sizelimit.ErrExceeded) {
+			tooLarge <- fmt.Errorf("standard input is %w", err)
+			return
+		}
+		// Any other error counts as the end of the input. A last line needs no newline.
 		got <- text
 	}()
 	select {
 	case <-ctx.Done():
 		return "", ctx.Err()
+	case err := <-tooLarge:
+		return "", err
 	case typed := <-got:
 		if text := strings.TrimRight(typed, "\r\n"); text != "" {
 			return text, nil

@@ -1,11 +1,14 @@
 package xmldoc
 
 import (
+	"cmp"
 	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
 	"strings"
+
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // wholeFile is the offset of a fault that has no place in the text.
@@ -18,9 +21,14 @@ const wholeFile = -1
 // Entities beyond the five of XML are refused, so a document can neither
 // grow on reading nor name other files.
 func Parse(name string, text []byte) (*Document, error) {
-	p := &parser{doc: &Document{Name: name, lines: []int{0}}}
-	if len(text) > MaxSize {
-		return nil, p.fail(wholeFile, ErrTooLong, fmt.Sprintf("%d bytes, but the limit is %d", len(text), MaxSize))
+	return ParseAtMost(name, text, sizelimit.XML, sizelimit.XMLElements)
+}
+
+// ParseAtMost is Parse with other limits for the bytes and the elements.
+func ParseAtMost(name string, text []byte, size, elements sizelimit.Limit) (*Document, error) {
+	p := &parser{doc: &Document{Name: name, lines: []int{0}}, maxElements: elements}
+	if err := size.Check(len(text)); err != nil {
+		return nil, p.fail(wholeFile, err, "make it smaller")
 	}
 	if err := p.source(text); err != nil {
 		return nil, err
@@ -35,6 +43,9 @@ type parser struct {
 	doc   *Document
 	cur   *Element // the innermost open element
 	depth int
+
+	elements    int
+	maxElements sizelimit.Limit
 }
 
 // source sets the document's text in UTF-8, and the two indexes that turn an offset into a line and a column.
@@ -162,9 +173,12 @@ func (p *parser) open(t xml.StartElement, start, end int) error {
 	}
 	e := &Element{Name: rawName(t.Name), Parent: p.cur, doc: p.doc, off: start}
 	p.depth++
-	if p.depth > MaxDepth {
-		return p.fail(start, ErrTooDeep,
-			fmt.Sprintf("<%s> is nested in %d elements, but the limit is %d", e.Name, p.depth-1, MaxDepth))
+	p.elements++
+	// The limit of the attributes also bounds each search for one by its name.
+	beyond := cmp.Or(sizelimit.XMLDepth.Check(p.depth), p.maxElements.Check(p.elements),
+		sizelimit.XMLAttributes.Check(len(t.Attr)))
+	if beyond != nil {
+		return p.fail(start, beyond, "make it smaller")
 	}
 	if err := p.attrs(e, t.Attr, start, end); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/rapidtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const sample = `<?xml version="1.0"?>
@@ -185,9 +186,11 @@ func TestParse_Errors(t *testing.T) {
 			`f: /: encoding not supported: found "IBM1047"; ` +
 				`allowed: UTF-8, UTF-16, US-ASCII, ISO-8859-1, windows-1252`,
 			xmldoc.ErrEncoding},
-		{"deep", strings.Repeat("<a>", xmldoc.MaxDepth+1), "", xmldoc.ErrTooDeep},
-		{"long", "<a>" + strings.Repeat(" ", xmldoc.MaxSize) + "</a>",
-			"f: /: document too long: 67108871 bytes, but the limit is 67108864", xmldoc.ErrTooLong},
+		{"deep", strings.Repeat("<a>", sizelimit.XMLDepth.Max()+1), "", sizelimit.ErrExceeded},
+		{"many attributes", "<a" + strings.Repeat(` b=""`, 40_000) + "/>",
+			"f:1:1: /: too large: the limit for one XML element is 256 attributes: make it smaller", sizelimit.ErrExceeded},
+		{"long", "<a>" + strings.Repeat(" ", sizelimit.XML.Max()) + "</a>",
+			"f: /: too large: the limit for a CIB or other XML is 64 MiB: make it smaller", sizelimit.ErrExceeded},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()

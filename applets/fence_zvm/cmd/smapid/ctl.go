@@ -27,6 +27,7 @@ import (
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/internal/util/unixhttp"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // waitStep is how long one request waits for news; commands ask again.
@@ -289,14 +290,14 @@ func (t *control) setMemberState(c *cli.Context) error {
 func (t *control) authority(c *cli.Context) error {
 	var in smapid.AuthorityRequest
 	if name := c.String("authlist"); name != "" {
-		text, err := t.env.FS.ReadFile(name)
+		text, err := platform.ReadFileAtMost(t.env.FS, name, sizelimit.Settings)
 		if err != nil {
 			return err
 		}
 		in.AuthList = new(platform.Text(text))
 	}
 	if name := c.String("namelist"); name != "" {
-		text, err := t.env.FS.ReadFile(name)
+		text, err := platform.ReadFileAtMost(t.env.FS, name, sizelimit.Settings)
 		if err != nil {
 			return err
 		}

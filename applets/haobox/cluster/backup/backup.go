@@ -280,7 +280,7 @@ func Open(files platform.FS, name string, protection passphrase.Source) (*Archiv
 		return nil, fmt.Errorf("read the backup: %w", err)
 	}
 	defer f.Close()
-	plain, err := protection.Decrypt(sizelimit.OtherFile.Reader(f), int64(sizelimit.OtherFile.Max())+1)
+	plain, err := protection.Decrypt(f, sizelimit.OtherFile) // That leaves room for data that gzip cannot compress.
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/internal/util/webproxy"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // provider returns the settings for logins through OpenID Connect. o maps the names of luci's command-line options to
@@ -81,7 +82,7 @@ func (o options) file(env platform.Env, option string) (text []byte, err error) 
 	}
 	name, err := filepath.Abs(o[option])
 	if err == nil {
-		text, err = env.FS.ReadFile(name)
+		text, err = platform.ReadFileAtMost(env.FS, name, sizelimit.Certificates)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("--%s: %w; the user luci must be able to read it", option, err)

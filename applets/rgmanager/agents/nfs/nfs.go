@@ -13,6 +13,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // checkExportPath checks the path that an NFS resource inherits from its file system.
@@ -282,7 +283,7 @@ func (n nfsClient) lookup(ctx context.Context, c *agents.Call, cached bool) (str
 		if info, err := c.Env.FS.Stat(file); err == nil {
 			age := c.Env.Clock.Now().Sub(info.ModTime())
 			fresh := age >= 0 && age < cacheAge
-			if text, err := agents.ReadLimited(c, file, agents.MaxOutput); err == nil && fresh {
+			if text, err := agents.ReadLimited(c, file, sizelimit.ServerConfig); err == nil && fresh {
 				return n.exportedAs(ctx, c, parseExports(string(text))), nil
 			}
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -109,7 +110,7 @@ func (a apache) verify(ctx context.Context, c *agents.Call) error {
 	if err := agents.CheckFolder(c, root); err != nil {
 		return verifyError(c, "server_root %w", err)
 	}
-	if _, err := agents.ReadLimited(c, file, agents.MaxConfigSize); err != nil {
+	if _, err := agents.ReadLimited(c, file, sizelimit.ServerConfig); err != nil {
 		return verifyError(c, "configuration: %v", err)
 	}
 	c.Debugf("Checking Syntax Of The File %s", file)

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // maxIncludes bounds the files that are read for one configuration. Our choice:
@@ -27,7 +28,7 @@ const maxIncludeDepth = 16
 // $SUFFIX as that script makes it and other variables of the file. Nothing is
 // run. Elsewhere there is no such file and no variable.
 func envvars(c *agents.Call, root string) ([]agents.Param, error) {
-	text, err := agents.ReadLimited(c, path.Join(root, "envvars"), agents.MaxConfigSize)
+	text, err := agents.ReadLimited(c, path.Join(root, "envvars"), sizelimit.ServerConfig)
 	if agents.IsMissing(err) {
 		return nil, nil
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/nss"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -24,8 +25,6 @@ const (
 	postgresSockets = "/var/run/postgresql"
 	// maxLockFile is the longest postmaster.pid that is read, in bytes. It leaves room for the two paths in the file.
 	maxLockFile = 4096
-	// maxVersionFile is the longest PG_VERSION that is read, in bytes.
-	maxVersionFile = 64
 )
 
 // These are the indexes of the lines of postmaster.pid and of a socket's lock file (PostgreSQL documentation,
@@ -175,7 +174,7 @@ func (p postgres) settings(c *agents.Call, layout postgresLayout) (set settings,
 // may be installed side by side. That file being unreadable is an error only if no program is found.
 func (p postgres) program(c *agents.Call, data string) (string, error) {
 	choices := []string{"/usr/bin/postmaster", "/usr/bin/postgres"}
-	text, err := agents.ReadLimited(c, path.Join(data, "PG_VERSION"), maxVersionFile)
+	text, err := agents.ReadLimited(c, path.Join(data, "PG_VERSION"), sizelimit.ServerConfig)
 	if v := strings.TrimSpace(string(text)); strings.Trim(v, "0123456789.") == "" && v != "" {
 		choices = append([]string{"/usr/lib/postgresql/" + v + "/bin/postgres", "/usr/pgsql-" + v + "/bin/postgres",
 			"/usr/lib/postgresql" + v + "/bin/postgres"}, choices...)

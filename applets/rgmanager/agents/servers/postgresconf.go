@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -137,7 +138,7 @@ func (r *postgresReader) read(file string, nesting int) {
 		return
 	}
 	r.onFile(file)
-	text, _ := agents.ReadLimited(r.c, file, agents.MaxConfigSize) // An unreadable file counts as empty.
+	text, _ := agents.ReadLimited(r.c, file, sizelimit.ServerConfig) // An unreadable file counts as empty.
 	for line := range strings.Lines(string(text)) {
 		line = strings.TrimSpace(line)
 		// Most lines are comments. Skipping the regexp for them saves time during a promotion.

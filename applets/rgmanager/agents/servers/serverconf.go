@@ -22,6 +22,7 @@ import (
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/internal/util/xmldoc"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -105,7 +106,7 @@ func requireAddresses(c *agents.Call) ([]netip.Addr, error) {
 
 // readServerConf reads a server's own configuration.
 func readServerConf(c *agents.Call, name string) (string, error) {
-	text, err := agents.ReadLimited(c, name, agents.MaxConfigSize)
+	text, err := agents.ReadLimited(c, name, sizelimit.ServerConfig)
 	if err != nil {
 		return "", agents.Fail(agents.BadArguments, "read the configuration of %s: %w", c.Instance(), err)
 	}
@@ -176,7 +177,7 @@ func checksum(text string) string {
 // source of the text, for the log. If the source may hold passwords, mode should come from inheritedMode.
 func generate(c *agents.Call, file, from, text string, mode fs.FileMode) error {
 	c.Debugf("Checking: SHA1 checksum of config file %s", file)
-	old, err := agents.ReadLimited(c, file, agents.MaxConfigSize)
+	old, err := agents.ReadLimited(c, file, sizelimit.ServerConfig)
 	if err != nil && !agents.IsMissing(err) {
 		return agents.Fail(agents.Generic, "read the generated configuration: %w", err)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // This file has the actions of the agent. They go by the state of the guest (guest.state). Besides vmRunning,
@@ -204,7 +205,7 @@ func (g *guest) findXML() error {
 			continue
 		}
 		for _, f := range []string{path.Join(dir, g.c.Param("name")), path.Join(dir, g.c.Param("name")+".xml")} {
-			text, err := agents.ReadLimited(g.c, f, agents.MaxConfigSize)
+			text, err := agents.ReadLimited(g.c, f, sizelimit.ServerConfig)
 			if err != nil {
 				continue
 			}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // stampSuffix, after the name of a snapshot, names the file with the stamps of the snapshot and of the guest's disks.
@@ -126,7 +127,7 @@ func (g *guest) writeStamps(snap string, disks []string) error {
 // staleness says why a snapshot must not be restored, or returns "". An error means that this node cannot tell. The
 // snapshot must then be kept, because another node may be able to.
 func (g *guest) staleness(snap string) (why string, err error) {
-	stamps, err := agents.ReadLimited(g.c, snap+stampSuffix, agents.MaxConfigSize)
+	stamps, err := agents.ReadLimited(g.c, snap+stampSuffix, sizelimit.ServerConfig)
 	if err != nil && !agents.IsMissing(err) {
 		return "", err
 	}

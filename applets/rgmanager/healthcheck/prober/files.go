@@ -19,10 +19,8 @@ import (
 	"github.com/haobox/haobox/conf/resource"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
-
-// maxCAFile is the size of the largest CA file, in bytes. Our choice: a distribution's whole bundle has 250 KiB.
-const maxCAFile = 4 << 20
 
 // caFiles parses a CA file only when its content has changed. It is safe for concurrent use.
 type caFiles struct{ byName sync.Map }
@@ -58,7 +56,7 @@ func (c *caFiles) load(files platform.FS, name string) (*x509.CertPool, error) {
 
 // mayBeCAFile reports whether a file is worth reading. A pipe or a device might never end.
 func mayBeCAFile(info fs.FileInfo) bool {
-	return info.Mode().IsRegular() && info.Size() > 0 && info.Size() <= maxCAFile
+	return info.Mode().IsRegular() && info.Size() > 0 && info.Size() <= int64(sizelimit.Certificates.Max())
 }
 
 // commandPath is the PATH of a check's command. Unlike that of the agents, it has the administrator's own programs.

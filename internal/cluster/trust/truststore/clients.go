@@ -29,6 +29,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/trust/identity"
 	"github.com/haobox/haobox/platform"
 	"github.com/haobox/haobox/platform/pemfile"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 const (
@@ -42,8 +43,6 @@ const (
 )
 
 const (
-	// maxCertFile is the largest file of a client that is read, as in the original.
-	maxCertFile = 10 << 10
 	// MaxTrusted bounds the files. Our choice: each luci and each user of ccs has one.
 	MaxTrusted = 1000
 	// maxFrom bounds the addresses that are kept of a client. Our choice.
@@ -119,7 +118,7 @@ func (c *Clients) filesIn(dir, prefix string) ([]clientFile, error) {
 
 // mayBeCertificate reports whether a file is safe to read. Another user may have put a pipe or a huge file there.
 func mayBeCertificate(info fs.FileInfo) bool {
-	return info.Mode().IsRegular() && info.Size() < maxCertFile
+	return info.Mode().IsRegular() && info.Size() <= int64(sizelimit.ClientCertificate.Max())
 }
 
 // load reads a file of JSON. A missing one leaves v as it is.
@@ -324,8 +323,8 @@ func (c *Clients) Add(der []byte, from netip.Addr, now time.Time) error {
 		return fmt.Errorf("there are %d trusted certificates: remove some with ricci --revoke", len(all))
 	}
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	if len(text) >= maxCertFile {
-		return fmt.Errorf("the certificate has %d bytes, at most %d are stored", len(text), maxCertFile)
+	if err := sizelimit.ClientCertificate.Check(len(text)); err != nil {
+		return fmt.Errorf("the certificate is %w", err)
 	}
 	if err := c.FS.MkdirAll(CertDir+"/clients", 0o700); err != nil {
 		return err

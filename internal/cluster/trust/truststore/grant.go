@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // grantPrefix, followed by a client's ID, is the path of a certificate that Grant has stored. The certificates of
@@ -19,8 +20,8 @@ const grantPrefix = CertDir + "/granted_"
 // of any other client.
 func (c *Clients) Grant(der []byte, now time.Time) error {
 	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
-	if _, err := x509.ParseCertificate(der); err != nil || len(text) >= maxCertFile {
-		return fmt.Errorf("this is not a certificate of less than %d bytes", maxCertFile)
+	if _, err := x509.ParseCertificate(der); err != nil || len(text) > sizelimit.ClientCertificate.Max() {
+		return fmt.Errorf("this is not a certificate of at most %v", sizelimit.ClientCertificate)
 	}
 	if c.Known([]*x509.Certificate{{Raw: der}}, now) {
 		return nil

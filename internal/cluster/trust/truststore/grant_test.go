@@ -9,12 +9,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/haobox/haobox/internal/cluster/trust"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 func TestGrant(t *testing.T) {
 	onNode(t, func(t *testing.T, n *node) {
 		huge := issue("huge", nil, func(c *x509.Certificate, _ *crypto.Signer) {
-			c.SubjectKeyId = make([]byte, maxCertFile)
+			c.SubjectKeyId = make([]byte, sizelimit.ClientCertificate.Max())
 		})
 		before := n.state()
 		for _, der := range [][]byte{[]byte("junk"), huge.Leaf.Raw} {

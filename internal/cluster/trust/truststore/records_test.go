@@ -21,6 +21,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/stayout"
 	"github.com/haobox/haobox/internal/cluster/trust"
 	"github.com/haobox/haobox/platform/platformtest"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 func TestTrust_EndsWithoutUse(t *testing.T) {
@@ -161,7 +162,7 @@ func TestClients_Files(t *testing.T) {
 		t.Errorf("a new node trusts %v, %v", all, err)
 	}
 	huge := issue("huge", nil, func(c *x509.Certificate, _ *crypto.Signer) {
-		c.SubjectKeyId = make([]byte, maxCertFile)
+		c.SubjectKeyId = make([]byte, sizelimit.ClientCertificate.Max())
 	})
 	if c.Add(huge.Leaf.Raw, desk, time.Now()) == nil {
 		t.Error("a certificate was stored that is too large to be read")
