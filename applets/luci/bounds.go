@@ -23,7 +23,6 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/doctor"
-	"github.com/haobox/haobox/applets/ricci"
 	"github.com/haobox/haobox/applets/ricci/client"
 	"github.com/haobox/haobox/internal/util/access"
 	"github.com/haobox/haobox/internal/util/xmldoc"
@@ -102,7 +101,7 @@ func (c *cluster) refresh(node *peer) time.Duration {
 	const restForPart = 20 * time.Microsecond // 2 s after the largest file
 	doc, err := c.fetch(node, configKey(node.status))
 	c.s.warn("read the cluster.conf of "+c.name, err)
-	if _, is := errors.AsType[oversize](err); is || errors.Is(err, ricci.ErrLimit) {
+	if _, is := errors.AsType[oversize](err); is || errors.Is(err, sizelimit.ErrExceeded) {
 		text := fmt.Sprintf("Version %d of the configuration is not shown. %s",
 			node.status.ConfigVersion, sentence(err))
 		c.update(func() { c.refused = refusedConf{configKey(node.status), text} })

@@ -57,6 +57,7 @@ func TestCheckSize(t *testing.T) {
 		times(1000, `<service name="s#">`+strings.Repeat(resource, 5)+"</service>\n")); checkSize(doc) != nil {
 		t.Errorf("a real cluster: %v", checkSize(doc))
 	}
+	manyNodes := "<cluster><clusternodes>" + times(257, "<clusternode/>") + "</clusternodes></cluster>"
 	for want, doc := range map[string]*xmldoc.Document{
 		"256 bytes in its name":  confOf(1, 1, `<service name="`+strings.Repeat("x", 256)+`"/>`),
 		"bytes in one attribute": confOf(1, 1, `<service a="`+strings.Repeat("x", maxAttr)+`"/>`),
@@ -64,7 +65,7 @@ func TestCheckSize(t *testing.T) {
 		"5001 children":          confOf(1, 1, times(5001, `<a/>`)),
 		"1001 elements inside":   confOf(1, 1, `<service>`+times(1001, `<a/>`)+`</service>`),
 		"17 actions":             confOf(1, 1, `<fs>`+times(17, `<action/>`)+`</fs>`),
-		"257 nodes":              confOf(1, 257, ""),
+		"257 nodes":              must(xmldoc.Parse("f", []byte(manyNodes))),
 		"pairs of a node":        confOf(1, 256, times(800, `<service/>`)),
 		"bytes, and":             confOf(1, 1, "<!--"+strings.Repeat("x", sizelimit.LuciConfig.Max())+"-->"),
 		"and comments":           confOf(1, 1, strings.Repeat("<?a?>", maxParts)),
