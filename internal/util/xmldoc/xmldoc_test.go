@@ -188,7 +188,8 @@ func TestParse_Errors(t *testing.T) {
 			xmldoc.ErrEncoding},
 		{"deep", strings.Repeat("<a>", sizelimit.XMLDepth.Max()+1), "", sizelimit.ErrExceeded},
 		{"many attributes", "<a" + strings.Repeat(` b=""`, 40_000) + "/>",
-			"f:1:1: /: too large: the limit for one XML element is 256 attributes: make it smaller", sizelimit.ErrExceeded},
+			"f:1:1: /: too large: the limit for one XML element is 256 attributes: make it smaller",
+			sizelimit.ErrExceeded},
 		{"long", "<a>" + strings.Repeat(" ", sizelimit.XML.Max()) + "</a>",
 			"f: /: too large: the limit for a CIB or other XML is 64 MiB: make it smaller", sizelimit.ErrExceeded},
 	} {
