@@ -39,6 +39,7 @@ import (
 	"github.com/haobox/haobox/internal/cluster/fence"
 	"github.com/haobox/haobox/internal/util/phrase"
 	"github.com/haobox/haobox/platform"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // Named limits and files.
@@ -110,7 +111,7 @@ func (a *Agent) request(env platform.Env, stdin []byte) (*request, error) {
 // defaults fills the options that were not given from DefaultsFile. That file cannot set the action, the guest, the
 // password or missing_as_off.
 func defaults(env platform.Env, options []agentproto.Option, v *agentproto.Values) error {
-	text, err := env.FS.ReadFile(DefaultsFile)
+	text, err := platform.ReadFileAtMost(env.FS, DefaultsFile, sizelimit.Settings)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}

@@ -133,9 +133,10 @@ var table = [count]struct {
 
 	RicciFirst: {"a message to ricci before the login", 64 * kib, inBytes},
 	// These have room for a cluster.conf and the batch around it.
-	RicciMessage:   {"a message of ricci", configBytes + mib, inBytes},
-	RicciElements:  {"the elements of a message of ricci", configElements + 1000, "elements"},
-	RicciMarks:     {"the tags, attributes and lines of a message of ricci", 10 * configElements, "in all"},
+	RicciMessage:  {"a message of ricci", configBytes + mib, inBytes},
+	RicciElements: {"the elements of a message of ricci", configElements + 1000, "elements"},
+	// Each makes the parser allocate, also in luci if a node is hostile. 1,000 services have a quarter as many.
+	RicciMarks:     {"the tags, attributes and lines of a message of ricci", 200_000, "in all"},
 	MonitorMessage: {"a message between modclusterds", 4 * mib, inBytes},
 	JoinRequest:    {"a request of a node that joins", 32 * kib, inBytes},
 	// This has room for two files, as texts of JSON.

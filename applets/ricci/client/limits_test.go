@@ -17,6 +17,7 @@ import (
 	"github.com/haobox/haobox/applets/ricci/nodetest"
 	"github.com/haobox/haobox/internal/util/rpc"
 	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 func TestBudget_FitReply(t *testing.T) {
@@ -66,7 +67,7 @@ func TestClient_TooLarge(t *testing.T) {
 		c := scripted(t, func(*ricci.Request) ricci.Module { return tc.answer }, tc.lie)
 		c.Allowance = NewAllowance()
 		c.Allowance.Share(maxNodes)
-		if err := tc.ask(c); !errors.Is(err, ricci.ErrLimit) {
+		if err := tc.ask(c); !errors.Is(err, sizelimit.ErrExceeded) {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

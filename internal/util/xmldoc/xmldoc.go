@@ -25,25 +25,12 @@ import (
 	"unicode/utf8"
 )
 
-// The causes of a *SyntaxError.
+// The causes of a *SyntaxError, beside sizelimit.ErrExceeded.
 var (
 	// ErrSyntax is text that is not well-formed XML.
 	ErrSyntax = errors.New("not well-formed")
-	// ErrTooDeep is an element below more than MaxDepth others.
-	ErrTooDeep = errors.New("nested too deep")
-	// ErrTooLong is a document of more than MaxSize bytes.
-	ErrTooLong = errors.New("document too long")
 	// ErrEncoding is a document in an encoding that is not read here.
 	ErrEncoding = errors.New("encoding not supported")
-)
-
-const (
-	// MaxDepth is the greatest nesting of elements, the limit that libxml2
-	// documents for its parser (xmlParserMaxDepth).
-	MaxDepth = 256
-	// MaxSize is the greatest length of a document in bytes. Our choice: a file of
-	// 10,000 services has about 5 MiB.
-	MaxSize = 64 << 20
 )
 
 // Pos is a place in a file. Lines and columns count from 1; columns count

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/haobox/haobox/internal/cib"
-	"github.com/haobox/haobox/internal/util/xmldoc"
+	"github.com/haobox/haobox/platform/sizelimit"
 )
 
 // This file turns Pacemaker's resources into items, the units that later steps put into services.
@@ -87,7 +87,7 @@ func (m *importer) readItems() {
 
 // maxNested is how deeply resources can be nested in cluster.conf, which is how a group keeps its order there. The
 // other four levels are <cluster>, <rm>, <service> and <action>.
-const maxNested = xmldoc.MaxDepth - 4
+var maxNested = sizelimit.XMLDepth.Max() - 4
 
 // refusal returns why a resource at the top cannot be converted, or "".
 //
