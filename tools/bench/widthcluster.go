@@ -7,6 +7,7 @@ import (
 	"bufio"
 	"bytes"
 	"compress/gzip"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"net"
@@ -105,6 +106,10 @@ func (s *stage) startCluster() error {
 	if err != nil {
 		return err
 	}
+	// Without corosync's key, the nodes would trust each other by the passwords in cluster.conf, which is unusual.
+	if err := os.WriteFile("authkey", []byte(strings.Repeat(rand.Text(), 10)), 0o400); err != nil {
+		return err
+	}
 	// The hub of the engine runs here, so that its time is not that of a node.
 	if _, err := localbus.Host(stageDir+"/bus", patience); err != nil {
 		return err
@@ -138,6 +143,7 @@ func (s *stage) startNode(k int) error {
 	holder := exec.Command("unshare", append([]string{"-m", "-u", "sh", "-ec", `hostname "$0"
 		for dir; do mount -t tmpfs -o mode=755 node "$dir"; done
 		install -m 640 running.conf /etc/cluster/cluster.conf
+		install -m 400 authkey /etc/corosync/authkey
 		echo ready; exec sleep infinity`, fmt.Sprint("n", k)}, nodeDirs...)...)
 	holder.Stderr = os.Stderr
 	ready, err := holder.StdoutPipe()
@@ -180,7 +186,7 @@ func (s *stage) allStarted() error {
 
 // atRest fails if the daemons use more than a fiftieth of a core, as they do for a while after their start.
 func (s *stage) atRest() error {
-	const span = 2 * time.Second
+	const span = 3 * time.Second
 	before, errBefore := processorTime(s.daemons)
 	time.Sleep(span)
 	after, errAfter := processorTime(s.daemons)

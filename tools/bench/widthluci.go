@@ -79,8 +79,17 @@ func (s *stage) startLuci() error {
 	if err := login.Body.Close(); err != nil {
 		return err
 	}
-	// The first page makes luci ask the cluster. If it cannot, the rows say so.
-	return await("the cluster in luci", func() error { return s.fetch("/cluster/"+clusterName+"/", os.DevNull) })
+	// luci asks the cluster and indexes the audit log in the background. A search waits for the index.
+	if err := s.fetch("/admin/audit?q="+rareWord, os.DevNull); err != nil {
+		return err
+	}
+	return await("the cluster in luci", func() error {
+		const file = keptDir + "/luci.out"
+		if err := s.fetch("/cluster/"+clusterName+"/services", file); err != nil {
+			return err
+		}
+		return expect(file, s.input.first().name)
+	})
 }
 
 // stopLuci ends luci, whose questions would add to the time of later rows.
