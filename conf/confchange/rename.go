@@ -17,12 +17,17 @@ import (
 
 // Renames returns the services that a change renames.
 func Renames(old, next *config.Config) resource.Renames {
-	before, after := treesByID(old.Outline()), next.Outline().Tree
-	if !slices.ContainsFunc(after, func(top *resource.Node) bool { return before[top.ID()] == nil }) {
-		return nil // No name is new, which spares loading the resources.
+	if !hasOwnName(old, next) || !hasOwnName(next, old) {
+		return nil // A rename takes one name away and adds another. This spares loading the resources.
 	}
 	was, is := old.Set(resource.Builtin()), next.Set(resource.Builtin())
 	return resource.FindRenames(was.Fingerprints(), is.Fingerprints())
+}
+
+// hasOwnName reports whether conf has a service that other lacks.
+func hasOwnName(conf, other *config.Config) bool {
+	shared := treesByID(other.Outline())
+	return slices.ContainsFunc(conf.Outline().Tree, func(top *resource.Node) bool { return shared[top.ID()] == nil })
 }
 
 // UnderOldNames returns next as it would be if it renamed no service.
