@@ -392,11 +392,14 @@ func (s *Set) build(parent *Node, e *xmldoc.Element, xpath string) []*Node {
 		return nil
 	}
 	for _, c := range declared {
-		rule := s.Rules.Find(c.Type)
-		if c.Forbid || rule == nil {
+		elems := e.ChildrenNamed(c.Type)
+		if c.Forbid || len(elems) == 0 { // A service has few of its declared types, so most need no search.
 			continue
 		}
-		elems := e.ChildrenNamed(c.Type)
+		rule := s.Rules.Find(c.Type)
+		if rule == nil {
+			continue
+		}
 		for i, child := range elems {
 			n, res := s.node(parent, rule, child, xpath+"/"+c.Type+"["+strconv.Itoa(i+1)+"]")
 			if res == notLoadable {
