@@ -55,6 +55,8 @@ type Facts struct {
 	Fault string
 	// Rules holds the resource types of this machine.
 	Rules resource.Rules
+	// resources keeps the result of resourceSet, which many checks need. If it is nil, each call loads them.
+	resources *resource.Set
 	// OCF has the metadata of the OCF agents that Conf names and this machine has.
 	OCF map[resource.OCFAgent]*resource.Rule
 	// Running is the configuration that the daemons of this node use, or nil if none are running.

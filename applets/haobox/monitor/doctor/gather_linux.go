@@ -177,6 +177,7 @@ func (e examiner) readConfig(ctx context.Context, f *Facts) {
 		return
 	}
 	f.Conf, f.Rules = config.Decode(doc), localnode.Rules(ctx, e.env, doc, nil)
+	f.resources = f.resourceSet()
 	f.OCF = map[resource.OCFAgent]*resource.Rule{}
 	doc.Root.Walk(func(el *xmldoc.Element) {
 		a, ok := resource.ParseOCFAgent(el.Get("agent"))

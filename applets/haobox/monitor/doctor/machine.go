@@ -23,8 +23,11 @@ import (
 	"github.com/haobox/haobox/internal/util/shell"
 )
 
-// resourceSet returns the services of cluster.conf, or an empty set without one.
+// resourceSet returns the services of cluster.conf, or an empty set without one. It is read-only.
 func (f *Facts) resourceSet() *resource.Set {
+	if f.resources != nil {
+		return f.resources
+	}
 	if f.Conf == nil {
 		return &resource.Set{}
 	}
