@@ -44,6 +44,9 @@ func (n Nodes) Remarks(accepted []string) (texts []string) {
 // is reported elsewhere, as a problem instead of a remark. Nodes with different scopes, which they have briefly after
 // a change of the key or the configuration, are not compared.
 func (n Nodes) Differences() (all []Difference) {
+	if n.agree() { // Each status compares all services, and most are the same everywhere.
+		return nil
+	}
 	scopes := map[string]bool{}
 	for _, x := range n {
 		scopes[x.Scope] = true
@@ -52,6 +55,18 @@ func (n Nodes) Differences() (all []Difference) {
 		all = append(all, n.inScope(scope).differences()...)
 	}
 	return all
+}
+
+// agree reports whether all inventories have the same hashes.
+func (n Nodes) agree() bool {
+	var sums []byte
+	for _, x := range n {
+		if sums != nil && !slices.Equal(x.Sums, sums) {
+			return false
+		}
+		sums = x.Sums
+	}
+	return true
 }
 
 // differences compares inventories that have the same scope.
