@@ -19,7 +19,6 @@ import (
 
 	"github.com/haobox/haobox/internal/util/statefile"
 	"github.com/haobox/haobox/platform"
-	"github.com/haobox/haobox/platform/pemfile"
 	"github.com/haobox/haobox/platform/sizelimit"
 )
 
@@ -215,7 +214,7 @@ func (e Entry) Edit(files platform.FS) []byte {
 
 // isPEM reports whether a text has PEM blocks, and all of them are complete.
 func isPEM(text []byte) bool {
-	text = pemfile.Text(text)
+	text = []byte(strings.ReplaceAll(platform.Text(text), "\ufeff", "")) // Each of joined files may have a mark.
 	blocks := 0
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		blocks++
