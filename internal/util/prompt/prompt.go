@@ -36,7 +36,8 @@ func (p *Prompter) Secret(ctx context.Context, env platform.Env, what string) (s
 	if err != nil || proc.IsTerminal(env.Stdin) {
 		return text, err
 	}
-	if text = platform.FirstLine([]byte(text)); text == "" {
+	text = platform.FirstLine([]byte(text))
+	if text == "" {
 		return "", ErrNoAnswer
 	}
 	return text, nil
