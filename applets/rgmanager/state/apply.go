@@ -88,9 +88,12 @@ func (s *State) dispatch(m Message, view cluster.View) {
 		s.membership.applyPing(view)
 	case SuccessorMsg:
 		s.Successors.applySuccessor(m)
-	case HeartbeatMsg, ClockMsg, ValidateMsg:
+	case HeartbeatMsg, ClockMsg:
 		s.out.NoneAffected = true
+	case ValidateMsg:
+		s.out.NoneAffected = s.Version >= isolatedMoveVersion
 	case ValidatedMsg:
+		s.out.NoneAffected = s.Version >= isolatedMoveVersion
 		s.applyValidated(m)
 	case PairMsg:
 		s.Pairs.applyPair(m)
@@ -190,7 +193,6 @@ func (s *State) applyConfigLoaded(m ConfigLoadedMsg) {
 
 // applyValidated records in the history why a node has refused a service.
 func (s *State) applyValidated(m ValidatedMsg) {
-	s.out.NoneAffected = true
 	if r := s.Records[m.Service]; r != nil && !m.OK {
 		s.because(api.CauseProbed, "the next node was checked before the move")
 		s.addDecision(Decision{
@@ -304,6 +306,10 @@ func (s *State) applyObservation(r *Record, m ReportMsg) {
 	}
 }
 
+// isolatedMoveVersion is the first version of the protocol in which a validation and a failback do not settle all
+// services. The members must agree on that, because what settle does also depends on the time of the message.
+const isolatedMoveVersion = 10
+
 // isolateRequest keeps settle from looking at all services if a request stops or fails back one that is isolated. A
 // stop of the cluster sends one such request for each service, and so does the return of a node for each of its own.
 func (s *State) isolateRequest(q Request) {
@@ -312,7 +318,9 @@ func (s *State) isolateRequest(q Request) {
 	case Stop:
 		r = s.Records[q.Service]
 	case Failback:
-		r = s.Records[q.Service]
+		if s.Version >= isolatedMoveVersion {
+			r = s.Records[q.Service]
+		}
 	}
 	if r != nil && s.isolated(r) {
 		s.out.SoleAffected = r

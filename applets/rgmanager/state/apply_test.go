@@ -99,6 +99,7 @@ func TestApply_WhoIsAffected(t *testing.T) {
 	held, ping := reports(ReportHeld, ReportMsg{}), sends(3, PingMsg{})
 	stop := func(w *world) { w.ask("stop", 0) }
 	failback := func(w *world) { w.request(Failback{Service: "service:web", Node: 2}) }
+	older := func(w *world) { w.st.Version = Oldest }
 	type affected struct {
 		none, sole bool
 		resigned   names
@@ -124,6 +125,9 @@ func TestApply_WhoIsAffected(t *testing.T) {
 		{"of a service that another one names", story(another("app", 1, requires(beside("web"))), failback), all},
 		{"a validation", sends(1, ValidateMsg{Service: "service:web"}), affected{none: true}},
 		{"its answer", sends(2, ValidatedMsg{Service: "service:web"}), affected{none: true}},
+		{"a failback beside an older release", story(older, failback), all},
+		{"a validation beside an older release", story(older, sends(1, ValidateMsg{Service: "service:web"})), all},
+		{"its answer beside an older release", story(older, sends(2, ValidatedMsg{Service: "service:web"})), all},
 		{"a heartbeat", sends(3, HeartbeatMsg{}), affected{none: true}},
 		{"a successor resigns", story(successorIs(2), sends(2, successorMsgFor(OpResign, 0))),
 			affected{none: true, resigned: names{"web"}}},

@@ -12,7 +12,8 @@ const (
 	//   - a stop by hand that only a change of the members ends;
 	//   - one move of a server that answers only with errors;
 	//   - a service that keeps its record when it is renamed;
-	//   - the causes of decisions as data.
+	//   - the causes of decisions as data;
+	//   - validations and failbacks that settle no other service.
 	Version = 10
 	// Oldest is the oldest version that this release knows, that of release 0.4.
 	Oldest = 9
