@@ -132,11 +132,12 @@ func BenchmarkWhy(b *testing.B) {
 			rgmanager.Add(api.Event{Kind: api.EventDecided, Service: d.Service, Time: d.Time, ID: fmt.Sprint(i),
 				Decision: &d})
 		}
-		asker := why.Asker{Env: serveHistories(b, fenced, rgmanager), Conf: func() *config.Config { return nil }}
+		env := serveHistories(b, fenced, rgmanager)
 		for _, subject := range []string{"service:flaky", "service:s1", "node:node1"} {
 			b.Run(h.name+"/"+subject, func(b *testing.B) {
 				var text string
 				for b.Loop() {
+					asker := why.NewAsker(b.Context(), env, func() *config.Config { return nil })
 					answer, err := asker.Explain(b.Context(), subject)
 					if err != nil {
 						b.Fatal(err)
