@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -74,7 +75,7 @@ func (t *tool) passwordScript(ctx context.Context, script string) (smapi.Secret,
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("--password-script: %w", err)
-	case out.Dropped():
+	case out.Dropped() && !strings.Contains(out.String(), "\n"): // Only the first line counts.
 		return "", fmt.Errorf("--password-script: its output is %w", sizelimit.Password.Err())
 	case res.TimedOut:
 		return "", fmt.Errorf("--password-script: no answer within %v", phrase.Duration(passwordScriptLimit))
