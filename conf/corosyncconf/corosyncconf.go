@@ -217,6 +217,9 @@ func (t *translator) totem() {
 				t.number(totem, a)
 			}
 		}
+		if len(t.c.Nodes) > 2 {
+			t.key("knet_pmtud_interval", pmtudSeconds)
+		}
 		t.checkLinks()
 		if t.links() > 1 {
 			mode := "passive"

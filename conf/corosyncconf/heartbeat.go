@@ -24,6 +24,10 @@ const (
 	// pongCount is knet_pong_count. knet takes a link up at one answer more, so a node that starts or returns is heard
 	// one interval after its first answer.
 	pongCount = 1
+	// pmtudSeconds is knet_pmtud_interval on a node with several peers. After a pause, a link may carry no data until
+	// its MTU is measured again. If that is interrupted, knet 1.25 gets past the first peer only when that one is due
+	// again, and its default of 30 s is longer than the consensus timeout. The value is our choice.
+	pmtudSeconds = 3
 )
 
 // linkPingInterval returns knet_ping_interval for a link with that timeout.
