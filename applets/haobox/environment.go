@@ -13,12 +13,12 @@ import (
 
 // environment writes the variables of some files into the one that a unit names in EnvironmentFile=. A daemon cannot
 // read them itself, because they may be closed to its user.
-func (h hostCommands) environment() *cli.Command {
+func (hc hostCommands) environment() *cli.Command {
 	return &cli.Command{Name: "environment", ArgsUsage: "OUTPUT FILE...", Hidden: true,
 		Action: action(2, anyNumber, func(c *cli.Context) error {
-			settings, err := shellvars.Read(h.env.FS, c.Args().Tail()...)
+			settings, err := shellvars.Read(hc.env.FS, c.Args().Tail()...)
 			for _, skipped := range settings.Skipped {
-				fmt.Fprintln(h.env.Stderr, skipped)
+				fmt.Fprintln(hc.env.Stderr, skipped)
 			}
 			return errors.Join(err, settings.Export(c.Args().First()))
 		})}
