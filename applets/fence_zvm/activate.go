@@ -3,7 +3,7 @@
 // "home" is the member on which the guest was last seen. A member's pending is its call in flight, and overdue is a
 // power request that is late with its answer. Either has the ID 0 if there is none.
 //
-// The logon also completes the proof of a reboot. If z/VM accepts Image_Activate, the guest exists and was off on all
+// The logon also completes the proof of a reboot. If Image_Activate starts the guest, it exists and was off on all
 // systems. If z/VM answers "already active", the guest may have kept running on a system that nobody asked. The reboot
 // must fail then, because the cluster would take over the services of a node that is still running.
 //
@@ -13,7 +13,6 @@
 package zvm
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -76,8 +75,7 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 // leavesLogon reports whether a logon that is refused or slow is left to the caller, so that the fencing can end. That
 // is not possible while the logon is part of the proof.
 func (c *Core) leavesLogon(now time.Time) bool {
-	inDoubt := c.verification.offAssumed() || !c.verification.alreadyActiveAt.IsZero()
-	if !c.plan.DeferOn || inDoubt {
+	if !c.plan.DeferOn || c.verification.needsLogon() {
 		return false
 	}
 	refused := slices.ContainsFunc(c.members, func(m member) bool { return m.fault != nil })
@@ -144,14 +142,11 @@ func (m *member) awaitsLogon(now time.Time) bool {
 }
 
 // answerActivate records an Image_Activate that was accepted, or refused because the guest is active already.
-// Acceptance proves that the guest exists and was off everywhere. After a refusal, concludeOn decides whether the
-// guest was ever off.
+// After a refusal, concludeOn decides whether the guest was ever off.
 func (c *Core) answerActivate(now time.Time, i int, res result) {
 	if res.ret == 0 { // SMAPI has accepted it.
-		c.verification.settled = cmp.Or(c.verification.assumption, c.verification.settled)
-		c.activated, c.verification.assumption = true, ""
-		skipsWait := c.plan.SkipWaitOn && c.plan.Action == agentproto.Reboot
-		if skipsWait && c.verification.alreadyActiveAt.IsZero() {
+		c.activated = true
+		if c.plan.SkipWaitOn && c.plan.Action == agentproto.Reboot && !c.verification.needsLogon() {
 			c.finish(Outcome{})
 		}
 		return
@@ -203,8 +198,7 @@ func (m *member) isUndecided() bool {
 func (m *member) hasPowerRequest() bool { return !m.changedAt.IsZero() || m.overdue.ID != 0 }
 
 // retryOn begins another attempt to switch the guest on, or gives up. A reboot that gives up still succeeds, because
-// fencing only needs the guest to have been off. It fails if that "off" was only assumed, or rests on a logon that
-// has had no effect.
+// fencing only needs the guest to have been off. It fails if that "off" was only assumed.
 func (c *Core) retryOn(now time.Time, acts *Actions) {
 	fault := c.onFault(now)
 	c.onAttemptsLeft--
@@ -217,8 +211,8 @@ func (c *Core) retryOn(now time.Time, acts *Actions) {
 		c.advanceOn(now, acts)
 		return
 	}
-	if doubt := cmp.Or(c.verification.assumption, c.verification.settled); doubt != "" {
-		fault.Detail = doubt + "; " + fault.Detail
+	if c.verification.offAssumed() {
+		fault.Detail = c.verification.assumption + "; " + fault.Detail
 	} else if c.plan.Action == agentproto.Reboot {
 		c.warnf("%v: %s", agentproto.WaitingOn, fault.Detail)
 		c.finish(Outcome{})

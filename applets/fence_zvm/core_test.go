@@ -261,16 +261,6 @@ func TestCore(t *testing.T) {
 				"but Image_Activate says that it is already active",
 		},
 		{
-			name: "a logon without an effect proves nothing", action: "reboot",
-			world: func() *world {
-				w := newWorld(powerOff)
-				w.elsewhere, w.members[0].noSSI = true, true
-				w.faults = []fault{{function: smapi.ImageActivate, kind: "lie"}}
-				return w
-			}(),
-			want: "Failed: Timed out waiting to power ON: guest CNODE1 is not active here",
-		},
-		{
 			name: "on of a guest that runs elsewhere is done", action: "on",
 			world: func() *world { w := newWorld(powerOff); w.elsewhere = true; return w }(),
 			want:  "already", calls: "Status_Query Activate Status_Query",
@@ -566,6 +556,33 @@ func describe(action string, o Outcome) string {
 	return "ok"
 }
 
+// TestCore_LogonWithoutEffect: a reboot that needs its logon as the proof waits for the guest, whoever has called it.
+func TestCore_LogonWithoutEffect(t *testing.T) {
+	t.Parallel()
+	for caller, set := range map[string]func(*Plan){
+		"a person":  func(*Plan) {},
+		"fenced":    func(p *Plan) { p.SkipWaitOn, p.DeferOn = true, true },
+		"Pacemaker": func(p *Plan) { p.DeferOn = true },
+	} {
+		for elsewhere, want := range map[bool]string{
+			false: "ok",
+			true:  "Failed: Timed out waiting to power ON: guest CNODE1 is not active here",
+		} {
+			w := newWorld(powerOff)
+			w.elsewhere, w.members[0].noSSI = elsewhere, true
+			if elsewhere {
+				w.faults = []fault{{function: smapi.ImageActivate, kind: "lie"}}
+			}
+			p := w.plan("reboot")
+			set(&p)
+			o, _ := w.run(t, p)
+			if got := describe("reboot", o); !strings.HasPrefix(got, want) {
+				t.Errorf("%s: outcome %q, want %q; calls %s", caller, got, want, w.functions())
+			}
+		}
+	}
+}
+
 // TestCore_NeverLies is the promise of the agents: whatever goes wrong, "off"
 // is only said of a guest that is off, and "rebooted" only of one that was.
 func TestCore_NeverLies(t *testing.T) {
@@ -616,6 +633,8 @@ func TestCore_NeverLies(t *testing.T) {
 		p.AnswerLimit = time.Duration(rapid.IntRange(1, 10).Draw(t, "shell_timeout")) * time.Second
 		p.Cycle = rapid.Bool().Draw(t, "cycle")
 		p.Console = rapid.Bool().Draw(t, "console")
+		p.SkipWaitOn = rapid.Bool().Draw(t, "skip_wait_on")
+		p.DeferOn = p.Action == agentproto.Reboot && rapid.Bool().Draw(t, "defer_on")
 		p.Verify = rapid.SampledFrom([]Verify{VerifyAuto, VerifyAlways, VerifyNever, VerifyDevice}).Draw(t, "verify")
 		p.AllSystems = !w.elsewhere && rapid.Bool().Draw(t, "declared")
 		p.MissingAsOff = rapid.Bool().Draw(t, "missing")

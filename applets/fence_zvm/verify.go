@@ -44,8 +44,6 @@ type verification struct {
 	standalone int
 	// assumption describes what is not proven yet, or is "". The reboot succeeds only if Image_Activate proves it.
 	assumption string
-	// settled is the assumption that an accepted Image_Activate has ended. It is back if the guest never appears.
-	settled string
 	// alreadyActiveAt is when Image_Activate first said that the guest is active already, with no earlier call of
 	// this core that can have caused it. It is zero otherwise.
 	alreadyActiveAt time.Time
@@ -53,6 +51,9 @@ type verification struct {
 
 // offAssumed reports whether a reboot has gone on without a full proof that the guest is off.
 func (v *verification) offAssumed() bool { return v.assumption != "" }
+
+// needsLogon reports whether the proof of a reboot depends on what becomes of its logon.
+func (v *verification) needsLogon() bool { return v.offAssumed() || !v.alreadyActiveAt.IsZero() }
 
 // question is a call of the verification.
 type question struct {
