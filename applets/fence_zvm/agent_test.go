@@ -480,6 +480,10 @@ func TestAgent_NeverLies(t *testing.T) {
 				}
 			}
 			state := b.sim.State("CNODE1")
+			limit := 19 * time.Second
+			if action == "reboot" && method == "cycle" { // The force that follows a slow recycle may hit the new boot.
+				limit /= 2
+			}
 			switch {
 			case status != 0 && status != 1:
 				rt.Errorf("exit status %d", status)
@@ -489,7 +493,7 @@ func TestAgent_NeverLies(t *testing.T) {
 				rt.Errorf("reboot says success and CNODE1 was never off; faults %q", faults)
 			case status == 1 && b.env.Stderr.String() == "":
 				rt.Errorf("a failure without a word; faults %q", faults)
-			case len(faults) == 0 && status != 0 && logoff < 19*time.Second:
+			case len(faults) == 0 && status != 0 && logoff < limit:
 				rt.Errorf("without faults: status %d: %s", status, b.env.Stderr)
 			}
 			b.noSecrets(t)
