@@ -196,13 +196,17 @@ func (c Commands) Leader(ctx context.Context, limit time.Duration, self Identity
 	case !self.Is(name, id):
 		return Leader{Where: LeaderRemote, Name: name}
 	}
-	// A missing or failing lsrpdomain, or one that lists nothing, says nothing.
-	o, err = c.Run(ctx, limit, "lsrpdomain")
-	answered := err == nil && o.Code == 0
-	if answered && allOffline(ParseDomains(o.Stdout)) {
+	if c.domainOffline(ctx, limit) {
 		return Leader{Name: name, Why: "domain-not-online"}
 	}
 	return Leader{Where: LeaderLocal, Name: name}
+}
+
+// domainOffline reports whether the peer domain is known not to be online. A missing or failing lsrpdomain, or one
+// that lists nothing, says nothing.
+func (c Commands) domainOffline(ctx context.Context, limit time.Duration) bool {
+	o, err := c.Run(ctx, limit, "lsrpdomain")
+	return err == nil && o.Code == 0 && allOffline(ParseDomains(o.Stdout))
 }
 
 // allOffline reports whether there are peer domains, and none of them is online.

@@ -150,6 +150,7 @@ func (g *Gatherer) askCluster(ctx context.Context, o *Observation) bool {
 var nodeQuestions = []nodeQuestion{
 	{[]string{"lssrc", "-ls", "clstrmgrES"}, parseManagerInto},
 	{[]string{"lssrc", "-ls", "IBM.ConfigRM"}, parseLeaderInto},
+	{[]string{"lsrpdomain"}, parseDomainInto},
 	{[]string{"lssrc", "-s", DaemonName}, parseDaemonInto},
 }
 
@@ -190,5 +191,7 @@ func parseLeaderInto(v *NodeView, text string) {
 		v.Leader = name
 	}
 }
+
+func parseDomainInto(v *NodeView, text string) { v.DomainOffline = allOffline(ParseDomains(text)) }
 
 func parseDaemonInto(v *NodeView, text string) { v.Daemon = ParseDaemon(text) }

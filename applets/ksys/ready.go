@@ -91,9 +91,16 @@ func (m *monitor) reportUnready(ctx context.Context) {
 		}
 		faults, err := m.faultsOf(ctx, lookupLimit, g.Node)
 		m.logError(err)
-		manager, _ := m.Commands.On(g.Node).Run(ctx, m.limit(lookupLimit), "lssrc", "-ls", "clstrmgrES")
+		there := m.Commands.On(g.Node)
+		manager, _ := there.Run(ctx, m.limit(lookupLimit), "lssrc", "-ls", "clstrmgrES")
 		if ClusterManagerState(manager.Stdout) == "ST_INIT" || slices.Contains(ForcedDown(manager.Stdout), g.Node) {
 			faults = append(faults, "PowerHA is stopped there")
+		}
+		if there.domainOffline(ctx, m.limit(lookupLimit)) {
+			faults = append(faults, "the peer domain is not online there")
+		}
+		if there.Daemon(ctx, m.limit(lookupLimit)).State == DaemonDown {
+			faults = append(faults, DaemonName+" is inoperative there; run startsrc -s "+DaemonName)
 		}
 		for _, fault := range faults {
 			m.crit(g.Node + " may not be able to take over: " + fault)

@@ -65,6 +65,8 @@ type Script struct {
 	notRoot bool
 	// flagless says that the startup monitor is starting the daemon, because it cannot keep a flag file.
 	flagless bool
+	// byPowerHA says that acquiring has found this start to be PowerHA's.
+	byPowerHA bool
 	// alerts are what a person must see. They go to AIX's error log at the end of the call.
 	alerts []string
 	// standsInFor is the leader if the script looks after the daemon of that other node, and otherwise "".

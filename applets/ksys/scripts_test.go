@@ -202,6 +202,25 @@ func TestStart_Sequences(t *testing.T) {
 			acquiring(g)
 			g.sys.onCall = func(string) { g.sys.offline = g.count("start") > 0 }
 		}, StartLeaderUnknown, "", FlagFailed, nil},
+		{"quorum comes so late that the monitor has to finish", func(g *rig) {
+			acquiring(g)
+			g.sys.stuck = true
+			g.sys.leader = func(since time.Duration) (string, uint64, error) {
+				if since < 80*time.Second {
+					return "", 0, errGarbage
+				}
+				return "n1", 0, nil
+			}
+		}, ExitOK, "", FlagStarted, nil},
+		{"quorum lapses during the restart", func(g *rig) {
+			acquiring(g)
+			g.sys.failStarts = 0
+			g.sys.onCall = func(string) { g.sys.offline = g.count("start") > 0 && g.took() < time.Minute }
+		}, ExitOK, "", FlagStarted, func(t *testing.T, g *rig) {
+			if loaded := g.counter().Loaded; loaded != noneLoaded {
+				t.Errorf("the daemon of %q counts as restarted", loaded)
+			}
+		}},
 		{"first start fails", func(g *rig) { down(g); g.sys.failStarts = 1 }, ExitOK, "", FlagStarted, nil},
 		{"slow start", func(g *rig) { down(g); g.sys.startTakes = 2 * time.Second }, ExitOK, "", FlagStarted,
 			func(t *testing.T, g *rig) {

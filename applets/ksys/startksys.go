@@ -24,6 +24,8 @@ const (
 	// The query for the leader is repeated every leaderRetry, for up to leaderTimeout.
 	leaderRetry   = 2 * time.Second
 	leaderTimeout = 15 * time.Second
+	// leaderReserve is what is kept of the budget when a start by PowerHA waits longer than that.
+	leaderReserve = 25 * time.Second
 	// The daemon has activeWait to become active, and must then stay active for activeStable. For activeGrace after a
 	// start, "inoperative" does not count as a failure.
 	activeWait   = 33 * time.Second
@@ -37,6 +39,12 @@ const (
 	recheckTimeout = 8 * time.Second
 )
 
+// bringOnline is the command that starts a group that is offline or in ERROR.
+const (
+	bringOnline = "clmgr online resource_group " + ResourceGroup
+	afterError  = "if the group is in ERROR, run " + bringOnline
+)
+
 // Start is startksys, the start script. On the group leader it restarts the daemon even if it is active, because only
 // a restart loads what was configured on the other node. On other nodes it makes sure that the daemon is running, and
 // then fails, so that PowerHA moves the group on. standin.go has the exception.
@@ -44,7 +52,7 @@ func (s *Script) Start(ctx context.Context) int { return s.run(ctx, s.start) }
 
 func (s *Script) start(ctx context.Context) ending {
 	s.linePrefix = func() string { return "node=" + s.Node() + " leader=" + s.leader.String() }
-	s.interrupted = s.startInterrupted
+	s.interrupted = func() error { return s.startInterrupted(ctx) }
 	s.budget = StartBudget
 	if err := s.lock(ctx, startLockWait); errors.Is(err, errStateDir) && !s.notRoot {
 		s.fault("starting without the lock")
@@ -53,22 +61,27 @@ func (s *Script) start(ctx context.Context) ending {
 	}
 	s.resetCounter(noneLoaded) // The monitor forgets what it knew about the previous daemon.
 
-	if err := s.findLeader(ctx); err != nil {
+	need, err := s.findNeed(ctx)
+	if err != nil {
 		return endingOf(err)
 	}
 	switch {
-	case s.leader.Where == LeaderRemote:
-		if need, _ := s.askLeader(ctx); need != needStandIn {
+	case s.leader.Where == LeaderRemote && need != needStandIn:
+		if need == needUnknown && s.acquiring(ctx) {
+			s.crit("the group leader " + s.leader.Name + " does not confirm that it can take the resource group; " +
+				afterError)
+		} else {
 			s.inform("the group leader is " + s.leader.Name + ", so the resource group moves on")
-			return s.standBy(ctx, ending{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
 		}
+		return s.standBy(ctx, ending{code: StartNotLeader, verdict: "NOT-LEADER", flag: FlagRejected})
+	case s.leader.Where == LeaderRemote:
 		s.inform("the group leader " + s.leader.Name + " cannot take the resource group now, so this node stands in")
 		s.logError(s.Commands.StartDaemon(ctx, s.limit(RequestLimit))) // This node may be the next leader.
 		s.standsInFor = s.leader.Name
 	case s.leader.Where == LeaderUnknown && s.Config.AssumeLocal:
 		s.crit("group leader " + s.leader.String() + ": continuing as the leader, as configured")
 	case s.leader.Where == LeaderUnknown:
-		s.crit("group leader " + s.leader.String())
+		s.crit("group leader " + s.leader.String() + "; repair RSCT; " + afterError)
 		return s.standBy(ctx, ending{code: StartLeaderUnknown, verdict: "FAIL", flag: FlagFailed})
 	}
 
@@ -97,25 +110,43 @@ func (s *Script) start(ctx context.Context) ending {
 // leaveToMonitor ends a start in which the old process was stopped, but no new one stays active. While PowerHA
 // acquires the group, a failure would put it in ERROR. So the start passes, and the monitor keeps trying.
 func (s *Script) leaveToMonitor(ctx context.Context, why string) ending {
-	// Only a start by PowerHA has a monitor behind it: the group is being acquired, and the startup monitor has made
-	// the flag file. Any other start fails, as does one for which clRGinfo gives no answer.
-	requested := s.flagless || s.Flag(ctx).Verdict == FlagFresh
-	if states, _ := s.groupStates(ctx); !anyInState(states, "ACQUIRING") || !requested {
+	if !s.acquiring(ctx) {
 		return s.exitFailed(StartNotActive, why)
 	}
 	s.crit(DaemonName + " did not start (" + why + "); the monitor will try again; see errpt for the cause")
 	return s.confirmLeader(ctx, "WARN", why)
 }
 
-// startInterrupted ends a start that stopksys has canceled, or whose time is up.
-func (s *Script) startInterrupted() error {
+// acquiring reports whether PowerHA runs this start: the group is being acquired, and the startup monitor has made
+// the flag file. Only such a start has a monitor behind it, and only its failure can put the group in ERROR.
+func (s *Script) acquiring(ctx context.Context) bool {
+	if !s.byPowerHA && (s.flagless || s.Flag(ctx).Verdict == FlagFresh) {
+		states, _ := s.groupStates(ctx)
+		s.byPowerHA = anyInState(states, "ACQUIRING")
+	}
+	return s.byPowerHA
+}
+
+// waitsForRSCT reports whether to keep asking about the leader beyond the usual limit. After the loss of a node, the
+// peer domain may be without quorum for a while, and nothing would start KSYS again after a failure now.
+func (s *Script) waitsForRSCT(ctx context.Context) bool {
+	return !s.Config.AssumeLocal && s.timeLeft() > leaderReserve && s.acquiring(ctx)
+}
+
+// startInterrupted ends a start that stopksys has canceled, or whose time is up. The monitor completes a restart that
+// has run out of time.
+func (s *Script) startInterrupted(ctx context.Context) error {
+	const late = "timed out after 110 s"
+	keepsGroup := s.leader.Where == LeaderLocal || s.standsInFor != ""
 	switch {
 	case s.cancelled():
 		return &exitError{s.end(ending{code: StartCancelled, verdict: "CANCELLED", text: "by stopksys"})}
-	case s.timeLeft() <= 0:
-		return &exitError{s.exitFailed(StartNotActive, "timed out after 110 s")}
+	case s.timeLeft() > 0:
+		return nil
+	case keepsGroup && s.acquiring(ctx):
+		return &exitError{s.end(ending{code: ExitOK, verdict: "WARN", text: late, flag: FlagStarted})}
 	}
-	return nil
+	return &exitError{s.exitFailed(StartNotActive, late)}
 }
 
 // confirmLeader ends the start, successfully only if this node is still the leader, or has to stand in for it. The
@@ -141,17 +172,33 @@ func (s *Script) confirmLeader(ctx context.Context, verdict, text string) ending
 			})
 		case s.leader.Where == LeaderLocal || s.Config.AssumeLocal:
 			return succeed()
-		case s.now().Sub(began) >= recheckTimeout:
-			s.crit("group leader " + s.leader.String() + " after the restart")
+		case s.now().Sub(began) >= recheckTimeout && !s.waitsForRSCT(ctx):
+			s.crit("group leader " + s.leader.String() + " after the restart; repair RSCT; " + afterError)
 			return s.exitFailed(StartLeaderUnknown, "leader unknown after the restart")
 		}
+		restarted = noneLoaded // Without quorum, the daemon may have come up as a standby.
 		if err := s.sleep(ctx, leaderRetry); err != nil {
 			return endingOf(err)
 		}
 	}
 }
 
-// findLeader sets s.leader. It asks until the leader is known, or for leaderTimeout. If the leader is another node, it
+// findNeed sets s.leader, and returns what that needs if it is another node.
+func (s *Script) findNeed(ctx context.Context) (leaderNeed, error) {
+	for {
+		if err := s.findLeader(ctx); err != nil || s.leader.Where != LeaderRemote {
+			return needUnknown, err
+		}
+		if need, _ := s.askLeader(ctx); need != needUnknown || !s.waitsForRSCT(ctx) {
+			return need, nil
+		}
+		if err := s.sleep(ctx, leaderRetry); err != nil {
+			return needUnknown, err
+		}
+	}
+}
+
+// findLeader sets s.leader. It asks until the leader is known, or its time is up. If the leader is another node, it
 // asks again after Config.LeaderConfirm. PowerHA may start this script before RSCT has replaced a dead leader, and
 // "not the leader" on the only remaining node would leave the group in ERROR.
 func (s *Script) findLeader(ctx context.Context) error {
@@ -172,7 +219,7 @@ func (s *Script) findLeader(ctx context.Context) error {
 			if wait <= 0 {
 				return nil
 			}
-		case now.Sub(began) >= leaderTimeout:
+		case now.Sub(began) >= leaderTimeout && !s.waitsForRSCT(ctx):
 			return nil
 		}
 		if err := s.sleep(ctx, wait); err != nil {

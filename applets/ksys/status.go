@@ -57,6 +57,8 @@ type NodeView struct {
 	ProbeWhy string
 	// Leader is the group leader that the node names, "" when unknown.
 	Leader string
+	// DomainOffline says that the node's peer domain is not online, so that it has no leader, whichever it names.
+	DomainOffline bool
 	// Faults are what is wrong with the node's files. FaultsWhy, if set, says why it could not be asked for them.
 	Faults    []string
 	FaultsWhy string
@@ -319,13 +321,15 @@ func (ck *checker) checkManagers() Check {
 
 // checkLeaders checks that all nodes name one group leader. It sets ck.leader, unless they disagree.
 func (ck *checker) checkLeaders() Check {
-	unknown := ""
+	unknown, offline := "", ""
 	for _, n := range ck.names {
 		v := ck.views[n]
 		if ck.missing(n) {
 			continue // checkManagers reports the missing node.
 		}
 		switch {
+		case v.DomainOffline:
+			offline = n
 		case v.Leader == "":
 			unknown = n
 		case ck.leader == "":
@@ -337,6 +341,8 @@ func (ck *checker) checkLeaders() Check {
 		}
 	}
 	switch {
+	case offline != "":
+		return finding(HealthFail, "the peer domain is not online on %s; see lsrpdomain there", offline)
 	case ck.leader == "":
 		return finding(HealthUnknown, "no node reports a group leader")
 	case unknown != "":
@@ -362,7 +368,7 @@ func (ck *checker) checkGroup() Check {
 		case s == "ONLINE":
 			online = append(online, n)
 		case strings.Contains(s, "ERROR"):
-			return finding(HealthFail, "%s on %s", s, n)
+			return finding(HealthFail, "%s on %s; when the cause is gone, run: %s", s, n, bringOnline)
 		case s == "ACQUIRING", s == "RELEASING":
 			moving = append(moving, s+" on "+n)
 		}
@@ -373,7 +379,7 @@ func (ck *checker) checkGroup() Check {
 	case len(moving) > 0:
 		return finding(HealthWarn, "%s", strings.Join(moving, "; "))
 	case len(online) == 0:
-		return finding(HealthFail, "not ONLINE on any node")
+		return finding(HealthFail, "not ONLINE on any node; to start it, run: %s", bringOnline)
 	}
 	ck.owner = online[0]
 	return Check{}

@@ -42,9 +42,10 @@ func (ck *checker) checkTakeover() Check {
 		v := ck.views[n]
 		notAsked := v.FaultsWhy != "" || v.ProbeWhy != "" && !v.Silent
 		switch {
-		case v.Manager == "", v.Daemon.State == DaemonUnknown, notAsked:
+		case v.Manager == "", v.Daemon.State == DaemonUnknown, notAsked, v.Leader == "" && !v.DomainOffline:
 			c.add(HealthUnknown, "it is unknown whether %s can take over", n)
-		case v.Manager != "ST_STABLE", ck.unmanaged(n), v.Daemon.State != DaemonActive, v.Silent, len(v.Faults) > 0:
+		case v.Manager != "ST_STABLE", ck.unmanaged(n), v.Daemon.State != DaemonActive, v.Silent, len(v.Faults) > 0,
+			v.DomainOffline:
 			c.add(HealthWarn, "%s is not ready to take over; do not stop %s", n, ck.owner)
 		default:
 			ready = append(ready, n)

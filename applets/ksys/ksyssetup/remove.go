@@ -91,7 +91,7 @@ func (r *remover) confirm() (code int, sure bool) {
 	case r.o.Yes && r.o.ClusterName == r.name:
 		return ExitOK, true
 	case r.o.Yes:
-		r.printStderr(fmt.Sprintf("--cluster-name %q is not the name of the cluster, %s", r.o.ClusterName, r.name))
+		r.printStderr("--yes needs --cluster-name with the name of the cluster, " + r.name)
 		return ExitInvalid, false
 	}
 	r.print("This removes the PHA cluster " + r.name + " and all KSYS host groups.\n")

@@ -368,23 +368,27 @@ func (w *World) clRGinfo(n *Node, args []string) Answer {
 	return Answer{Stdout: b.String()}
 }
 
+// domainState returns the OpState of the peer domain on a node.
+func (w *World) domainState(n *Node) string {
+	switch {
+	case w.has(n, "domain pending"):
+		return "Pending online"
+	case w.Peer.Online && !w.has(n, "domain offline"):
+		return "Online"
+	}
+	return "Offline"
+}
+
 func (w *World) rpdomain(n *Node, verb string, args []string) Answer {
 	if verb == "lsrpdomain" {
 		if w.Peer.Name == "" {
 			return Answer{}
 		}
-		state := "Offline"
-		switch {
-		case w.has(n, "domain pending"):
-			state = "Pending online"
-		case w.Peer.Online && !w.has(n, "domain offline"):
-			state = "Online"
-		}
 		width := max(len(w.Peer.Name), 4)
 		return Answer{Stdout: fmt.Sprintf("%-*s %-14s %-17s %-13s %-6s %s\n",
 			width, "Name", "OpState", "RSCTActiveVersion", "MixedVersions", "TSPort", "GSPort") +
 			fmt.Sprintf("%-*s %-14s %-17s %-13s %-6s %s\n",
-				width, w.Peer.Name, state, "3.2.4.0", "No", "12347", "12348")}
+				width, w.Peer.Name, w.domainState(n), "3.2.4.0", "No", "12347", "12348")}
 	}
 	namesDomain := len(args) > 0 && args[len(args)-1] == w.Peer.Name
 	if w.Peer.Name == "" || !namesDomain {

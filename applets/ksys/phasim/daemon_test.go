@@ -227,6 +227,42 @@ func TestLeaderUnknownForAWhile(t *testing.T) {
 	}
 }
 
+// The peer domain may lack quorum just when the group has to move. Nothing would start a group in ERROR again.
+func TestLapseOfQuorumDuringAStart(t *testing.T) {
+	t.Parallel()
+	for _, lapse := range []time.Duration{30 * time.Second, time.Minute, 90 * time.Second} {
+		for _, fault := range []string{"domain pending", "leader unknown"} {
+			h := unattended(t, 1)
+			h.awaitService(5 * time.Minute)
+			h.apply("n2", fault, lapse)
+			h.apply("n1", "node crash", 0)
+			h.awaitService(10 * time.Minute)
+
+			h = unattended(t, 1)
+			h.awaitService(5 * time.Minute)
+			h.apply("n1", fault, lapse)
+			(&site{history: h}).types("n1", "clmgr offline node WHEN=now MANAGE=move")
+			h.wait(10 * time.Minute)
+			if h.sim.World.Node("n1").VMR().State != stateActive {
+				h.fail("nobody stands in after %q for %v", fault, lapse)
+			}
+		}
+	}
+}
+
+func TestStandbyThatCannotTakeOverIsReported(t *testing.T) {
+	t.Parallel()
+	for fault, want := range map[string]string{"vmr crash": "run startsrc", "domain offline": "not online there"} {
+		h := unattended(t, 1)
+		h.awaitService(5 * time.Minute)
+		h.apply("n2", fault, 0)
+		h.wait(65 * time.Minute)
+		if r := h.sim.Status(); r.Result == ksys.HealthOK || !strings.Contains(h.lastAlert("n1"), want) {
+			h.fail("%s: the error log has %q, and status:\n%s", fault, h.lastAlert("n1"), r.Table())
+		}
+	}
+}
+
 // A node that cannot rule out another leader stops its daemon.
 func TestLeaderUnknownInASplit(t *testing.T) {
 	t.Parallel()

@@ -31,6 +31,7 @@ func (w *World) Observe() ksys.Observation {
 			Name: w.FQDN(n), Manager: n.Manager, ForcedDown: w.forcedDown(), Silent: w.silent(n),
 			Daemon: ksys.Daemon{State: ksys.DaemonState(n.VMR().State), PID: n.VMR().PID},
 		}
+		v.DomainOffline = w.Peer.Name != "" && w.domainState(n) != "Online"
 		if err := w.writeFault(n); err != nil {
 			v.Faults = []string{err.Error()}
 		}
