@@ -9,7 +9,8 @@ import (
 	"github.com/haobox/haobox/platform/filetree"
 )
 
-// copied makes a tree and its copy, and then runs a script in the copy.
+// copied makes a tree and its copy, and then runs a script in the copy. The cp of BusyBox fills the holes of
+// the large file, so each call needs a subtest, whose end frees that space.
 func copied(t *testing.T, script string) (original, duplicate filetree.Tree) {
 	t.Helper()
 	dir := t.TempDir()
@@ -37,10 +38,12 @@ func TestTree_Verify(t *testing.T) {
 		"echo owt >x; touch -r ../a/x x": "contents",
 		"echo | dd of=sparse bs=1M seek=40 conv=notrunc; touch -r ../a/sparse sparse": "contents",
 	} {
-		a, b := copied(t, script)
-		if got := fmt.Sprint(a.Verify(t.Context(), b.Dir)); !strings.Contains(got, want) {
-			t.Errorf("after %q: got %q, want %q", script, got, want)
-		}
+		t.Run(want, func(t *testing.T) {
+			a, b := copied(t, script)
+			if got := fmt.Sprint(a.Verify(t.Context(), b.Dir)); !strings.Contains(got, want) {
+				t.Errorf("after %q: got %q, want %q", script, got, want)
+			}
+		})
 	}
 }
 
@@ -49,11 +52,13 @@ func TestTree_Summarize(t *testing.T) {
 	for script, same := range map[string]bool{
 		"touch -t 200001010000 x": true, "touch -t 200001010000 sparse": false, "echo owt >x": false, "mv y z": false,
 	} {
-		a, b := copied(t, script)
-		one, err := a.Summarize(t.Context())
-		other, _ := b.Summarize(t.Context())
-		if err != nil || one.Files != 6 || (one.Digest == other.Digest) != same {
-			t.Errorf("after %q: %+v and %+v, %v", script, one, other, err)
-		}
+		t.Run(script, func(t *testing.T) {
+			a, b := copied(t, script)
+			one, err := a.Summarize(t.Context())
+			other, _ := b.Summarize(t.Context())
+			if err != nil || one.Files != 6 || (one.Digest == other.Digest) != same {
+				t.Errorf("%+v and %+v, %v", one, other, err)
+			}
+		})
 	}
 }
