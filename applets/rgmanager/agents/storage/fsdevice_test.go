@@ -172,6 +172,10 @@ func TestFS_Spared(t *testing.T) {
 		{"a server of the cluster", "httpd", "/system.slice/haobox-rgmanager.service/apache:web",
 			copyOnly, "7", false},
 		{"a server beside the agent", "httpd", "/system.slice/pacemaker.service", copyOnly, "7", false},
+		{"udevd with a file open", "udevadm", "/system.slice/systemd-udevd.service/udev", "fd 3", "7", true},
+		{"corosync", "corosync", "/system.slice/corosync.service", "cwd", "7", true},
+		{"a person's command", "systemd-cat", "/user.slice/user-0.slice/session-1.scope", "cwd", "7", false},
+		{"a command of cron", "udevadm", "/system.slice/cron.service", "fd 1", "7", false},
 		{"a person", "sh", "/user.slice/user-0.slice/session-1.scope", copyOnly, "7", false},
 	} {
 		env := platformtest.NewEnv(t)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
+	"github.com/haobox/haobox/internal/util/lazyregexp"
 )
 
 // User is a process that keeps a file system busy.
@@ -239,13 +240,17 @@ func deviceNumber(c *agents.Call, device string) string {
 	return strings.TrimSpace(c.ReadText(sysBlock + path.Base(device) + "/dev"))
 }
 
-// isSpared reports whether the option force_unmount, which kills the users, leaves a process alive. It spares those
-// that are vital to the node, and other systemd services that only have a copy of the mount. systemd gives such a copy
-// to each service with a sandbox.
+// vitalUnit matches the text of /proc/PID/cgroup if the process belongs to a unit of the cluster or of systemd.
+var vitalUnit = lazyregexp.New(`(?m)/(haobox-|corosync|pacemaker|systemd-)[^/]*\.service(/|$)`)
+
+// isSpared reports whether the option force_unmount, which kills the users, leaves a process alive. It spares the
+// daemons that are vital to the node, and other systemd services that only have a copy of the mount. systemd gives
+// such a copy to each service with a sandbox. Outside of their units, the programs of those daemons are commands, which
+// have their folder and their files from whoever has typed them. Sparing one would make the stop fail.
 func isSpared(c *agents.Call, u User) bool {
 	group := c.ReadText(agents.ProcFile(u.PID, "cgroup"))
 	if c.IsVital(u.PID) {
-		return true
+		return u.What == copyOnly || vitalUnit().MatchString(group)
 	}
 	if u.What != copyOnly {
 		return false
