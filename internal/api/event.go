@@ -67,7 +67,8 @@ const EventConfigured EventKind = "configured"
 
 // These kinds are about a service. rgmanager publishes them, and the history keeps them.
 const (
-	// EventDecided says what the cluster decided about the service. It has a Decision.
+	// EventDecided says what the cluster decided about the service. It has a Decision. It has a Node only if
+	// hardrecovery has that one fenced.
 	EventDecided EventKind = "decided"
 	// EventStarted says that a start on Node has ended well.
 	EventStarted EventKind = "started"
@@ -261,8 +262,13 @@ func hasIndex[T any](list []T, i int) bool { return i >= 0 && i < len(list) }
 
 // Event returns the event for the decision. at is its replicated time, in Unix seconds.
 func (d Decision) Event(at int64) Event {
-	return Event{Time: time.Unix(at, 0).UTC(), Kind: EventDecided, ID: fmt.Sprint(at, "/", d.Serial, "/", d.To),
+	e := Event{Time: time.Unix(at, 0).UTC(), Kind: EventDecided, ID: fmt.Sprint(at, "/", d.Serial, "/", d.To),
 		Service: d.Service, Decision: &d}
+	// A failed stop leaves the state of its service as it is only if the node is fenced for it.
+	if d.Origin.Cause == CauseStopFailed && d.Origin.Service == d.Service && d.From == d.To {
+		e.Node = d.Origin.Node
+	}
+	return e
 }
 
 // AfterSplit is the Detail of an EventJoined for a node that has stayed in the fence domain, but that the losing side

@@ -71,8 +71,8 @@ type narrator struct {
 	onlyDaemon bool
 }
 
-// Narrate returns the story of a node, oldest first. events are the moves of services away from that node, and
-// fenced's events about all nodes: what became of a witness decides how its report is told.
+// Narrate returns the story of a node, oldest first. events are rgmanager's events about that node, and
+// fenced's about all nodes: what became of a witness decides how its report is told.
 func Narrate(node string, events []api.Event) []Line {
 	events = Link(events).Events
 	n := narrator{lines: []Line{}}
@@ -94,6 +94,9 @@ func Narrate(node string, events []api.Event) []Line {
 			}
 		case api.EventMoved:
 			n.moved(e)
+		case api.EventDecided:
+			l.Services, l.Origin = []string{e.Service}, e.Decision.Origin
+			n.addLine(l, "%s%s, so hardrecovery had it fenced", l.failedStop(), remark(l.Origin.Detail))
 		case api.EventLost:
 			n.lost(e, l, witnessFenced(events, i))
 		case api.EventJoined:

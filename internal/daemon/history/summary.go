@@ -7,6 +7,7 @@ package history
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/haobox/haobox/internal/api"
@@ -96,6 +97,8 @@ func (l Line) explains() string {
 	switch {
 	case isRequest:
 		return "" // Its effect has a line, if it had one.
+	case l.Kind == api.EventDecided:
+		return " because " + l.failedStop()
 	case l.Origin.Action != "":
 		return " because " + l.Origin.Asked("it")
 	case l.Kind == api.EventReported:
@@ -104,6 +107,11 @@ func (l Line) explains() string {
 		return " because it stopped responding"
 	}
 	return ""
+}
+
+// failedStop returns the clause for a line of the kind api.EventDecided.
+func (l Line) failedStop() string {
+	return strings.TrimPrefix(l.Origin.Service, "service:") + " could not be stopped there"
 }
 
 // recall returns a clause that says how an earlier stay has ended, or "".

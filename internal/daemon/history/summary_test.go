@@ -46,3 +46,22 @@ func TestStory_Summary(t *testing.T) {
 		}
 	}
 }
+
+func TestStory_FencedForAFailedStop(t *testing.T) {
+	t.Parallel()
+	stop := api.Origin{Cause: api.CauseStopFailed, Service: "service:shop", Node: "n2", Action: api.ActionStop}
+	for to, want := range map[string]string{
+		"stopping": "n2 was fenced because shop could not be stopped there, and has not rejoined.",
+		"failed":   "n2 was fenced because it stopped responding, and has not rejoined.",
+	} {
+		at, end := time.Unix(10, 0), time.Unix(11, 0)
+		s := Story{Node: "n2", State: api.NodeOff, Lines: Narrate("n2", []api.Event{
+			api.Decision{Service: stop.Service, Origin: stop, From: "stopping", To: to}.Event(9),
+			{Time: at, Kind: api.EventLost, Node: "n2", By: "n1"},
+			{Time: end, Kind: api.EventFenced, Node: "n2", By: "n1", Op: &api.FenceOp{Start: at, End: end}},
+		})}
+		if got := s.Summary(time.UTC); got != want {
+			t.Errorf("%s: %s", to, got)
+		}
+	}
+}

@@ -204,10 +204,12 @@ func (a Asker) node(ctx context.Context, name string) (Answer, error) {
 	if err != nil && fencedAnswered {
 		story.Notes = append(story.Notes, fmt.Sprintf("Service moves may be missing: %v", err))
 	}
+	// The note above also covers an error here.
+	decided, _ := a.rgmanager().Events(ctx, api.EventQuery{Kind: api.EventDecided, Node: story.Node})
 	if st, err := a.status(); err == nil && st.Node(story.Node) != nil {
 		story.Standby = st.Node(story.Node).Standby
 	}
-	story.Lines = history.Narrate(story.Node, append(events, moves...))
+	story.Lines = history.Narrate(story.Node, slices.Concat(events, moves, decided))
 	if len(story.Lines) == 0 && !configured {
 		return nil, errUnknownNode
 	}
