@@ -40,7 +40,8 @@ func AbsenceOf(err error) Absence {
 }
 
 // StartAdvice tells an administrator how to start the engine.
-const StartAdvice = `run "haobox node start", or "cman_tool join" for corosync alone`
+const StartAdvice = `run "haobox node start", "haobox cluster start" if all nodes are stopped, ` +
+	`or "cman_tool join" for corosync alone`
 
 // StatusAdvice is the advice of a message about a cluster that is waiting. Only package statuspage has the facts to
 // say more, such as whether it is safe to continue without a node.

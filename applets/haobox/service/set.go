@@ -67,6 +67,11 @@ func (h Handlers) Set(ctx context.Context, in Edit) (Result, error) {
 	if len(plan.Interruptions) > 0 {
 		plan.Interruptions = append(plan.Interruptions, consequences(st, r.original, r.edited, plan.Interrupted)...)
 	}
+	if !plan.Changed && !o.Options.Check { // Another command, for which this one has waited, may have moved it.
+		if s, err = o.Settle(ctx, s.Name); err != nil {
+			return Result{}, err
+		}
+	}
 	if !plan.Changed || o.Options.Check {
 		result := resultOf(s, plan.Changed)
 		result.Change = &plan

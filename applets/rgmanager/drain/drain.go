@@ -94,6 +94,8 @@ type Result struct {
 	Standby, Canceled bool
 	// Left are the services that are still on the node, or could not be stopped there, when the moves have ended.
 	Left []api.Service
+	// Maintenance says that the cluster is in maintenance mode, in which nothing moves.
+	Maintenance bool
 	// Unsaved is as for SetStandby.
 	Unsaved string
 }
@@ -121,6 +123,7 @@ func (d Drainer) Drain(ctx context.Context, n *api.Node, temporary bool) (r Resu
 		back.endStandby()
 	}
 	if st != nil {
+		r.Maintenance = !st.MaintenanceUntil.IsZero()
 		r.Left = slices.DeleteFunc(slices.Clone(st.Services), func(s api.Service) bool {
 			return s.Owner != n.ID && !s.FailedOn(n.ID)
 		})

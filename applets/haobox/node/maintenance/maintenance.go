@@ -98,6 +98,9 @@ func standbyError(n *api.Node, r drain.Result, err error) error {
 	switch {
 	case err != nil && r.Standby:
 		return fmt.Errorf("%s is on standby, but %w", n.Name, err)
+	case staying != nil && r.Maintenance:
+		return fmt.Errorf("%s is on standby, but the cluster is in maintenance mode: %s moves when that ends, "+
+			`unless you run "haobox node standby --off %s"`, n.Name, strings.Join(staying, ", "), shell.Word(n.Name))
 	case staying != nil:
 		return fmt.Errorf("%s is on standby, but no other node can run %s: it stays there until one can; "+
 			`"haobox why %s" has details`, n.Name, strings.Join(staying, ", "), shell.Word(staying[0]))
