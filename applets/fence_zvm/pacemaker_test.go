@@ -2,6 +2,7 @@ package zvm
 
 import (
 	"context"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -36,8 +37,12 @@ func TestPacemaker_SendsARejectedPasswordOnce(t *testing.T) {
 		b.sim.Fault(t, "count=2,do=code,rc=120,rs=0")
 		expect("the first monitor", monitor, false, true)
 		expect("the start that follows", monitor, false, false)
+		if err := os.RemoveAll(n2.env.FS.Path("/run/haobox")); err != nil {
+			t.Fatal(err)
+		}
+		expect("a start after a boot", monitor, false, false)
 		expect("a fencing", off, false, false)
-		if said := n2.env.Stderr.String(); !strings.Contains(said, "--action status") {
+		if said := n2.env.Stderr.String(); !strings.Contains(said, "by hand with the same options") {
 			t.Errorf("the advice is %q", said)
 		}
 		time.Sleep(agentproto.RejectionPause)

@@ -46,6 +46,8 @@ type Ledger struct {
 	Now func() time.Time
 	// files is shared with the other agents. It is nil if there are none.
 	files platform.FS
+	// dir has the links.
+	dir string
 	// foreignUntil is until when an "off" from another node may still be executed, according to the option OpenOff.
 	foreignUntil time.Time
 
@@ -71,7 +73,8 @@ type linkTarget struct {
 
 // NewLedger returns the ledger of this machine, for an agent with these options.
 func NewLedger(env platform.Env, v *Values) *Ledger {
-	return &Ledger{Now: env.Clock.Now, files: env.FS, foreignUntil: env.Clock.Now().Add(v.Duration(OpenOff))}
+	foreignUntil := env.Clock.Now().Add(v.Duration(OpenOff))
+	return &Ledger{Now: env.Clock.Now, files: env.FS, dir: ledgerDir, foreignUntil: foreignUntil}
 }
 
 // requestKey returns the prefix of the links for an action on a guest. It leaves out the address of the hypervisor,
@@ -84,7 +87,7 @@ func requestKey(action, guest string) string { return action + "," + url.QueryEs
 func (l *Ledger) Begin(action, guest string, limit time.Duration) (end func(open bool)) {
 	r := &openRequest{key: requestKey(action, guest)}
 	if l.files != nil {
-		r.link = path.Join(ledgerDir, r.key+rand.Text())
+		r.link = path.Join(l.dir, r.key+rand.Text())
 	}
 	l.record(r, limit+fence.RequestLifetime)
 	return func(open bool) {
@@ -101,7 +104,7 @@ func (l *Ledger) Begin(action, guest string, limit time.Duration) (end func(open
 func (l *Ledger) Note(topic, guest string, lifetime time.Duration) {
 	r := &openRequest{key: requestKey(topic, guest)}
 	if l.files != nil {
-		r.link = path.Join(ledgerDir, r.key)
+		r.link = path.Join(l.dir, r.key)
 	}
 	l.mu.Lock()
 	l.own = slices.DeleteFunc(l.own, func(o *openRequest) bool { return o.key == r.key })
@@ -125,7 +128,7 @@ func (l *Ledger) record(r *openRequest, lifetime time.Duration) {
 	case lifetime == 0:
 		_ = l.files.Remove(r.link)
 	default: // The link is replaced by a rename, so that another agent never finds it missing.
-		_ = l.files.MkdirAll(ledgerDir, 0o755)
+		_ = l.files.MkdirAll(l.dir, 0o755)
 		target, _ := json.Marshal(linkTarget{uptime.Now(l.files), l.Now(), lifetime}) // These types cannot fail.
 		// An agent that was killed may have left it, with an old time.
 		_ = l.files.Remove(r.link + ".new")
@@ -150,10 +153,10 @@ func (l *Ledger) Remaining(action, guest string) (longest time.Duration) {
 	if l.files == nil {
 		return longest
 	}
-	entries, _ := l.files.ReadDir(ledgerDir) // Without the folder, nothing was recorded.
+	entries, _ := l.files.ReadDir(l.dir) // Without the folder, nothing was recorded.
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), key) {
-			longest = max(longest, l.readLink(path.Join(ledgerDir, e.Name()), now))
+			longest = max(longest, l.readLink(path.Join(l.dir, e.Name()), now))
 		}
 	}
 	return longest

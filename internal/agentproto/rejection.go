@@ -19,6 +19,8 @@ const (
 	// noteRejected is the ledger's topic for such a password. The note outlasts any wait for an administrator.
 	noteRejected  = "rejected"
 	rejectionLife = 365 * 24 * time.Hour
+	// rejectionDir has those notes. They must outlast a boot, because the device's count does.
+	rejectionDir = "/var/lib/haobox/rejected-passwords"
 )
 
 // PasswordID names a user and a password. The ID goes over the network, so it has only 16 bits of a checksum: too few
@@ -38,17 +40,17 @@ type Login struct {
 // Run returns the exit status of do, unless Pacemaker would send a rejected password again. A monitor never does that,
 // and other actions do it once after RejectionPause. A run by hand always does, and its success ends the rejection.
 func (l Login) Run(env platform.Env, do func() int) int {
-	addresses := l.Values.Text("ip")
-	ledger, key := NewLedger(env, l.Values), l.PasswordID+"@"+addresses
+	ledger := &Ledger{Now: env.Clock.Now, files: env.FS, dir: rejectionDir}
+	key := l.PasswordID + "@" + l.Values.Text("ip")
 	var remaining time.Duration
 	if UnderPacemaker(env) {
 		remaining = ledger.Remaining(noteRejected, key)
 	}
 	rejected, age := remaining > 0, rejectionLife-remaining
 	if rejected && (l.Action == Monitor || age < RejectionPause) {
-		l.Log.Fail(0, LoginDenied.String(), "the device has rejected this password, and may lock the user out if it "+
-			"is sent again; change it on each node, or if it is valid again, run the agent there with --ip "+
-			addresses+" --action status")
+		// Pacemaker cuts a longer line.
+		l.Log.Fail(0, LoginDenied.String(), "the device has rejected this password, so it is not sent again; "+
+			"change it, or run the agent by hand with the same options; then clean the device up")
 		return ExitFailed
 	}
 	status := do()

@@ -245,7 +245,7 @@ func TestPacemaker_SendsARejectedPasswordOnce(t *testing.T) {
 	r := newRig(t, nil)
 	r.env.Vars["PCMK_service"] = "pacemaker-fenced"
 	r.expect(r.run(Power, "action=monitor;password=old"), "1 .*the logon was refused")
-	r.expect(r.run(Power, "action=monitor;password=old"), "1 .*may lock the user out")
+	r.expect(r.run(Power, "action=monitor;password=old"), "1 .*is not sent again")
 	r.expect(r.run(Power, "action=monitor"), "0 ")
 }
 
