@@ -32,6 +32,11 @@ func (c *Core) advanceOn(now time.Time, acts *Actions) {
 	if c.concludeOn(now) {
 		return
 	}
+	if c.plan.HandedOff && c.ledger.Remaining(noteKeptOff, c.plan.Guest) > 0 {
+		c.fail(&agentproto.FaultError{Fault: agentproto.GenericError,
+			Detail: "guest " + c.plan.Guest + " is not logged on, because somebody has asked for off meanwhile"})
+		return
+	}
 	// No logon is sent while an earlier request may still log the guest off.
 	held := c.holdBackLogon(now)
 	if c.done != nil { // holdBackLogon has finished the reboot, and left the logon to the agent's caller.

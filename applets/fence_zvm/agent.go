@@ -383,7 +383,8 @@ func (r *request) plan(login, shell, power time.Duration) Plan {
 		PowerWait: v.Duration("power_wait"), PollInterval: v.Duration("stonith_status_sleep"),
 		OnAttempts: v.Int("retry_on"), SkipWaitOn: v.Bool("skip_wait_on"),
 		Unreachable: UnreachableOf(v.Text("ssi_unreachable")), AllSystems: v.Bool(AllSystems),
-		DeferOn: r.action == agentproto.Reboot && v.Bool(agentproto.DeferOn),
+		DeferOn:   r.action == agentproto.Reboot && v.Bool(agentproto.DeferOn),
+		HandedOff: r.action == agentproto.On && v.Bool(agentproto.DeferOn),
 	}
 	if r.action == agentproto.On {
 		p.OnAttempts++ // the first one and retry_on more
@@ -415,6 +416,7 @@ func (r *request) power(ctx context.Context, env platform.Env, log *agentproto.L
 		steps = []string{agentproto.Off, agentproto.On}
 	}
 	started := env.Clock.Now()
+	r.noteIntent(d.ledger)
 	// Already stays true only if every guest was in the wanted state before.
 	all := Outcome{Already: true}
 	for _, step := range steps {

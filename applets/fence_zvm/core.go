@@ -111,6 +111,8 @@ type Plan struct {
 	SkipWaitOn bool
 	// DeferOn says that the caller switches the guest on if a reboot cannot do that at once.
 	DeferOn bool
+	// HandedOff says that this action on completes an earlier reboot, so that a later off cancels it.
+	HandedOff bool
 	// Race is for a guest that may be fencing the caller. Core leaves it to its gate.
 	Race Race
 }

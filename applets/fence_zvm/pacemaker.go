@@ -21,6 +21,10 @@ const (
 	pacemakerHeadStart = 3 * time.Second
 	// handedOffAttempts is retry_on of a logon that goes on after the agent: two minutes with the default limits.
 	handedOffAttempts = "5"
+	// noteKeptOff is the ledger's topic for a guest whose last power action was off. Its life exceeds that of a logon
+	// that goes on after the agent.
+	noteKeptOff = "kept-off"
+	keptOffLife = time.Hour
 )
 
 // Pair says whether this machine is one node of a cluster of two.
@@ -92,6 +96,20 @@ func (r *request) handsOffLogon(env platform.Env) bool {
 	return r.action == agentproto.Reboot && agentproto.UnderPacemaker(env) && r.agent.Detach != nil
 }
 
+// noteIntent tells a logon that an earlier reboot has handed off whether the guests are still wanted.
+func (r *request) noteIntent(ledger Ledger) {
+	if !r.switchesOff() {
+		return
+	}
+	var life time.Duration
+	if r.action == agentproto.Off {
+		life = keptOffLife
+	}
+	for _, guest := range r.plugs {
+		ledger.Note(noteKeptOff, guest, life)
+	}
+}
+
 // handOffLogon starts this agent again, to log the guests on.
 func (r *request) handOffLogon(log *agentproto.Log) {
 	var input strings.Builder
@@ -100,7 +118,7 @@ func (r *request) handOffLogon(log *agentproto.Log) {
 			fmt.Fprintf(&input, "%s=\"%s\"\n", o.Name, value)
 		}
 	}
-	input.WriteString("action=on\ndisable_timeout=0\nretry_on=" + handedOffAttempts + "\n")
+	input.WriteString("action=on\n" + agentproto.DeferOn + "=1\ndisable_timeout=0\nretry_on=" + handedOffAttempts + "\n")
 	if err := r.agent.Detach(input.String()); err != nil {
 		log.Warn("nothing will log the guest on, so do that by hand: " + err.Error())
 	}

@@ -266,6 +266,28 @@ func TestFlag_Test(t *testing.T) {
 	}
 }
 
+// TestOff_CancelsAWaitingLogon: the guest stays off, unless the last action was a reboot.
+func TestOff_CancelsAWaitingLogon(t *testing.T) {
+	t.Parallel()
+	for actions, wantOn := range map[string]bool{"reboot off": false, "reboot off reboot": true} {
+		synctest.Test(t, func(t *testing.T) {
+			b := newBench(t, pairConfig(time.Second))
+			b.sim.Fault(t, "function=Image_Deactivate,count=1,do=silence-after-work")
+			n2, rest := b.pacemakerOn(t, "N2", NoPair), ""
+			n2.agent.Detach = func(input string) error { rest = input; return nil }
+			for action := range strings.FieldsSeq(actions) {
+				if !n2.run("action="+action+"\nplug=N1\n") || rest == "" {
+					t.Fatalf("%s, at %s:\n%s", actions, action, n2.env.Stderr.String())
+				}
+			}
+			n2.agent.Run(t.Context(), n2.env.WithStdin(rest), nil)
+			if b.isOn("N1") != wantOn {
+				t.Errorf("%s: N1 is %v:\n%s", actions, b.sim.State("N1"), n2.env.Stderr.String())
+			}
+		})
+	}
+}
+
 // TestReboot_EndsWhenOff: Pacemaker recovers nothing before the agent has ended, so a logon that has to wait goes on
 // in another process.
 func TestReboot_EndsWhenOff(t *testing.T) {
