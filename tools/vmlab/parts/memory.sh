@@ -57,7 +57,7 @@ more_victims() { fenced n1 || [ "$(victims | wc -l)" -gt "$1" ]; }
 is_fed() { T=20 on n1 "! pgrep -f 'hungry.py ea[t]' && [ \$(pgrep -cf 'hungry.py serv[e]') -le 2 ]"; }
 fed_or_fenced() { fenced n1 || is_fed; }
 # kills_until_fed calls the OOM killer by SysRq. It chooses its victim as it always does.
-kills_until_fed() { "$LAB" monitor n1 'sendkey alt-sysrq-f' && fed_or_fenced; }
+kills_until_fed() { "$LAB" monitor n1 'sendkey alt-sysrq-f' && slack=1 fed_or_fenced; }
 is_well() { both_serve && on n1 'haobox status' && [ "$(state n1 shop) $(state n1 batch)" = 'n1 started n1 started' ]; }
 
 # refaults prints how often n1 has had to read a page again that it had dropped or swapped out.
@@ -81,7 +81,7 @@ starves() {
 	fi
 	"${@:3}"
 	if [ "$1" = outsider ] && nobody_fenced; then T=300 on n1 "systemctl stop outsider-$2"; fi
-	if ! within "$PATIENCE" fed_or_fenced; then
+	if ! slack=1 within "$PATIENCE" fed_or_fenced; then # No verdict depends on this limit.
 		say "$what: the kernel is still thrashing, and is told to kill"
 		within 300 kills_until_fed
 	fi
@@ -97,7 +97,7 @@ starves() {
 }
 
 # restarts_batch: rgmanager starts programs during the shortage.
-restarts_batch() { for _ in 1 2 3; do T=200 on n2 clusvcadm -R batch; done; }
+restarts_batch() { for _ in 1 2 3; do slack=1 T=60 on n2 clusvcadm -R batch; done; }
 
 all_starve() {
 	starves shop one
