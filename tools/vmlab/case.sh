@@ -39,7 +39,7 @@ conf() {
 
 # machines [c]: n1 and n2 with haobox, a key, empty shared disks and no cluster.
 machines() {
-	"$LAB" up "$VMLAB_DEB" n1 n2 "$@" || skip "the lab did not come up"
+	"$LAB" up "$LAB_BUILD" n1 n2 "$@" || skip "the lab did not come up"
 	NODES='n1 n2'
 	both 'mkdir -p /etc/cluster /srv/data; printf %0256d 7 >/etc/corosync/authkey; chmod 400 /etc/corosync/authkey'
 	say "the machines are up"

@@ -96,6 +96,7 @@ slim() {
 # ---- the lab -------------------------------------------------------------------
 
 build() {
+	[ -z "${2:-}" ] || cannot "build an older commit"
 	cd "$1" || exit
 	make -s binary >&2
 	GOARCH=s390x make -s binary OUT=bin/s390x/haobox >&2

@@ -142,7 +142,13 @@ save_memory() {
 # ---- the lab -------------------------------------------------------------------
 
 build() {
+	local commit
 	cd "$1" || exit
+	if [ -n "${2:-}" ]; then
+		commit=$(git rev-parse --short "$2^{commit}") || die "no such commit: $2"
+		[ -d "bin/commits/$commit" ] || git clone -q . "bin/commits/$commit"
+		cd "bin/commits/$commit" && git checkout -q "$commit" || die "$commit cannot be checked out"
+	fi
 	make -s binary >&2
 	pack vmlab-packages x86_64=bin/haobox
 }

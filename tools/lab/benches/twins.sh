@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # For the benches in which each peer has a cluster of its own with the services of "lab conf", and all run side by side.
-# A peer is haobox, pacemaker, or a commit of haobox. All have the same server, z/VM, fence agent and corosync.conf: a token
+# All have the same server, z/VM, fence agent and corosync.conf: a token
 # timeout of 10 s, and a consensus timeout of 2 s on two nodes and 12 s on three. All start at boot, restart a server in
 # place, and do not fail back. haobox has its defaults.
 #
@@ -24,14 +24,13 @@ twin() {
 	everywhere 'printf "[Service]\nExecStartPre=sleep 10\n" | install -D -m 644 /dev/stdin /etc/systemd/system/corosync.service.d/boot.conf'
 	at_rest
 	unwatch
-	touch "$common/$who.$round"
+	touch "$common/$column.$round"
 	for s in $peers; do for_up_to 120 test -e "$common/$s.$round"; done
 	mark
 }
 
 start_haobox() {
 	local s
-	if [ "$who" != haobox ]; then LAB_BUILD=$("$LAB" build "$SOURCE" "$who") || wrong "$who cannot be built"; fi
 	machines "$1" "$TMP/cluster.conf"
 	within 90 all_up && within 60 together || wrong "the cluster has not started"
 	for s in $(services); do is_on "$s" "n${s#s}" || must n1 clusvcadm -r "$s" -m "n${s#s}"; done

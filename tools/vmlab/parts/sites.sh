@@ -14,7 +14,7 @@ site_machines() {
 		zvm_system ZVMB "${SMAPI[B]}" "$2"
 		zvm_system ZVMC 44446 c
 	} >"$VMLAB_ZVM"
-	"$LAB" up "$VMLAB_DEB" "$1 $2" c || skip "the lab did not come up"
+	"$LAB" up "$LAB_BUILD" "$1 $2" c || skip "the lab did not come up"
 	NODES="$1 $2"
 	say "the machines are up"
 }
