@@ -118,7 +118,7 @@ func (r *request) handOffLogon(log *agentproto.Log) {
 			fmt.Fprintf(&input, "%s=\"%s\"\n", o.Name, value)
 		}
 	}
-	input.WriteString("action=on\n" + agentproto.DeferOn + "=1\ndisable_timeout=0\nretry_on=" + handedOffAttempts + "\n")
+	fmt.Fprintf(&input, "action=on\n%s=1\ndisable_timeout=0\nretry_on=%s\n", agentproto.DeferOn, handedOffAttempts)
 	if err := r.agent.Detach(input.String()); err != nil {
 		log.Warn("nothing will log the guest on, so do that by hand: " + err.Error())
 	}

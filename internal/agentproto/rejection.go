@@ -19,8 +19,10 @@ const (
 	// noteRejected is the ledger's topic for such a password. The note outlasts any wait for an administrator.
 	noteRejected  = "rejected"
 	rejectionLife = 365 * 24 * time.Hour
-	// rejectionDir has those notes. They must outlast a boot, because the device's count does.
+	// rejectionDir has a copy of each such note. It outlasts a boot, as the device's count does.
 	rejectionDir = "/var/lib/haobox/rejected-passwords"
+	// diskWait is how long an agent waits for that folder: a disk that hangs must not hold a fencing up. Our choice.
+	diskWait = time.Second
 )
 
 // PasswordID names a user and a password. The ID goes over the network, so it has only 16 bits of a checksum: too few
@@ -40,13 +42,19 @@ type Login struct {
 // Run returns the exit status of do, unless Pacemaker would send a rejected password again. A monitor never does that,
 // and other actions do it once after RejectionPause. A run by hand always does, and its success ends the rejection.
 func (l Login) Run(env platform.Env, do func() int) int {
-	ledger := &Ledger{Now: env.Clock.Now, files: env.FS, dir: rejectionDir}
-	key := l.PasswordID + "@" + l.Values.Text("ip")
-	var remaining time.Duration
-	if UnderPacemaker(env) {
-		remaining = ledger.Remaining(noteRejected, key)
+	if env.Getenv(CauseVariable) != "" { // fenced is the caller.
+		return do()
 	}
-	rejected, age := remaining > 0, rejectionLife-remaining
+	key := l.PasswordID + "@" + l.Values.Text("ip")
+	look := func(ledger *Ledger) time.Duration { return ledger.Remaining(noteRejected, key) }
+	note := func(lifetime time.Duration) {
+		l.inBothLedgers(env, func(ledger *Ledger) time.Duration {
+			ledger.Note(noteRejected, key, lifetime)
+			return 0
+		})
+	}
+	remaining := l.inBothLedgers(env, look)
+	rejected, age := remaining > 0 && UnderPacemaker(env), rejectionLife-remaining
 	if rejected && (l.Action == Monitor || age < RejectionPause) {
 		// Pacemaker cuts a longer line.
 		l.Log.Fail(0, LoginDenied.String(), "the device has rejected this password, so it is not sent again; "+
@@ -55,10 +63,25 @@ func (l Login) Run(env platform.Env, do func() int) int {
 	}
 	status := do()
 	switch {
-	case status != ExitFailed:
-		ledger.Note(noteRejected, key, 0)
-	case UnderPacemaker(env) && l.Log.cause.Has(fence.PasswordRefused):
-		ledger.Note(noteRejected, key, rejectionLife)
+	case status != ExitFailed && remaining > 0:
+		note(0)
+	case status == ExitFailed && UnderPacemaker(env) && l.Log.cause.Has(fence.PasswordRefused):
+		note(rejectionLife)
 	}
 	return status
+}
+
+// inBothLedgers calls f for the ledger in /run, which also works with a full disk, and for that in rejectionDir. It
+// returns the larger result.
+func (l Login) inBothLedgers(env platform.Env, f func(*Ledger) time.Duration) time.Duration {
+	inMemory, onDisk := f(NewLedger(env, l.Values)), make(chan time.Duration, 1)
+	go func() { onDisk <- f(&Ledger{Now: env.Clock.Now, files: env.FS, dir: rejectionDir}) }()
+	late, stop := platform.AfterLimit(env.Clock, diskWait)
+	defer stop()
+	select {
+	case d := <-onDisk:
+		return max(inMemory, d)
+	case <-late:
+		return inMemory
+	}
 }

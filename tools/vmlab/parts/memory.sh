@@ -81,7 +81,7 @@ starves() {
 	fi
 	"${@:3}"
 	if [ "$1" = outsider ] && nobody_fenced; then T=300 on n1 "systemctl stop outsider-$2"; fi
-	if ! slack=1 within "$PATIENCE" fed_or_fenced; then # No verdict depends on this limit.
+	if ! slack=1 within "$PATIENCE" fed_or_fenced; then # A node that has got over it answers at once.
 		say "$what: the kernel is still thrashing, and is told to kill"
 		within 300 kills_until_fed
 	fi

@@ -99,7 +99,7 @@ func standbyError(n *api.Node, r drain.Result, err error) error {
 	case err != nil && r.Standby:
 		return fmt.Errorf("%s is on standby, but %w", n.Name, err)
 	case staying != nil && r.Maintenance:
-		return fmt.Errorf("%s is on standby, but the cluster is in maintenance mode: %s moves when that ends, "+
+		return fmt.Errorf("%s is on standby, but the cluster is in maintenance mode: %s may move when that ends, "+
 			`unless you run "haobox node standby --off %s"`, n.Name, strings.Join(staying, ", "), shell.Word(n.Name))
 	case staying != nil:
 		return fmt.Errorf("%s is on standby, but no other node can run %s: it stays there until one can; "+

@@ -176,6 +176,7 @@ func TestFS_Spared(t *testing.T) {
 		{"corosync", "corosync", "/system.slice/corosync.service", "cwd", "7", true},
 		{"a person's command", "systemd-cat", "/user.slice/user-0.slice/session-1.scope", "cwd", "7", false},
 		{"a command of cron", "udevadm", "/system.slice/cron.service", "fd 1", "7", false},
+		{"a script's command", "udevadm", "/system.slice/haobox-rgmanager.service/haobox:script:x", "cwd", "7", false},
 		{"a person", "sh", "/user.slice/user-0.slice/session-1.scope", copyOnly, "7", false},
 	} {
 		env := platformtest.NewEnv(t)

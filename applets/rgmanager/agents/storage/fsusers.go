@@ -13,6 +13,7 @@ import (
 
 	"github.com/haobox/haobox/applets/rgmanager/agents"
 	"github.com/haobox/haobox/internal/util/lazyregexp"
+	"github.com/haobox/haobox/platform"
 )
 
 // User is a process that keeps a file system busy.
@@ -245,12 +246,13 @@ var vitalUnit = lazyregexp.New(`(?m)/(haobox-|corosync|pacemaker|systemd-)[^/]*\
 
 // isSpared reports whether the option force_unmount, which kills the users, leaves a process alive. It spares the
 // daemons that are vital to the node, and other systemd services that only have a copy of the mount. systemd gives
-// such a copy to each service with a sandbox. Outside of their units, the programs of those daemons are commands, which
-// have their folder and their files from whoever has typed them. Sparing one would make the stop fail.
+// such a copy to each service with a sandbox. Outside of their units, the programs of those daemons are commands,
+// which have their folder and their files from a person or a script. Sparing one would make the stop fail.
 func isSpared(c *agents.Call, u User) bool {
 	group := c.ReadText(agents.ProcFile(u.PID, "cgroup"))
 	if c.IsVital(u.PID) {
-		return u.What == copyOnly || vitalUnit().MatchString(group)
+		isDaemon := vitalUnit().MatchString(group) && agents.CgroupResource(platform.Cgroup(group)) == ""
+		return isDaemon || u.What == copyOnly
 	}
 	if u.What != copyOnly {
 		return false
