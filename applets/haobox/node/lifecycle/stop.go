@@ -21,6 +21,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/haobox/haobox/applets/haobox/monitor/status"
 	"github.com/haobox/haobox/applets/haobox/nodeapi/longop"
@@ -517,6 +518,9 @@ func (j job) lockAndStopServices(ctx context.Context) error {
 	return j.stopServices(ctx, "stop")
 }
 
+// A request that rgmanager wants repeated is sent every againPause, for againLimit. Our choice.
+const againPause, againLimit = 200 * time.Millisecond, time.Second
+
 // requestForEach sends a request for each service that runs, or is on its way. Clones come last, because other
 // services use them.
 func (j job) requestForEach(ctx context.Context, st *api.Status, action string) {
@@ -531,9 +535,14 @@ func (j job) requestForEach(ctx context.Context, st *api.Status, action string) 
 			}
 			turns <- struct{}{}
 			all.Go(func() {
-				// The caller checks.
-				_, _ = api.RequestService.Call(ctx, client, api.Request{Service: s.Name, Action: action})
-				<-turns
+				defer func() { <-turns }()
+				// rgmanager drops a request that meets the join of a node. The caller checks all other results.
+				for range platform.Poll(ctx, j.Env.Clock, againPause, againLimit) {
+					a, _ := api.RequestService.Call(ctx, client, api.Request{Service: s.Name, Action: action})
+					if a.Code != api.ResultAgain {
+						return
+					}
+				}
 			})
 		}
 		all.Wait()
