@@ -54,7 +54,8 @@ daemons() { on n1 "systemctl show -P InvocationID $DAEMONS" | xargs; }
 # victims prints the names of all processes that the kernel of n1 has killed for lack of memory. The console outlives a fencing.
 victims() { sed -n 's/.*Killed process [0-9]* (\([^)]*\)).*/\1/p' "$LAB_DIR/n1.console"; }
 more_victims() { fenced n1 || [ "$(victims | wc -l)" -gt "$1" ]; }
-is_fed() { T=20 on n1 "! pgrep -f 'hungry.py ea[t]' && [ \$(pgrep -cf 'hungry.py serv[e]') -le 2 ]"; }
+# is_fed also stops an outsider, which would be restarted. A node that thrashes gets to that only after some kills.
+is_fed() { T=20 on n1 "systemctl stop 'outsider-*'; ! pgrep -f 'hungry.py ea[t]' && [ \$(pgrep -cf 'hungry.py serv[e]') -le 2 ]"; }
 fed_or_fenced() { fenced n1 || is_fed; }
 # kills_until_fed calls the OOM killer by SysRq. It chooses its victim as it always does.
 kills_until_fed() { "$LAB" monitor n1 'sendkey alt-sysrq-f' && slack=1 fed_or_fenced; }
@@ -80,7 +81,6 @@ starves() {
 		say "$what: the first kill came after $((SECONDS - began)) s"
 	fi
 	"${@:3}"
-	if [ "$1" = outsider ] && nobody_fenced; then T=300 on n1 "systemctl stop outsider-$2"; fi
 	if ! slack=1 within "$PATIENCE" fed_or_fenced; then # A node that has got over it answers at once.
 		say "$what: the kernel is still thrashing, and is told to kill"
 		within 300 kills_until_fed
